@@ -14,6 +14,7 @@ dependencies:
       - imageio-ffmpeg==0.8.1
       - jinja2==3.1.6
       - llvmlite==0.50.0
+      - matplotlib==3.11.2
       - numba==0.68.1
       - numpy==2.4.6
       - opencv-python-headless==5.0.0.93

@@ -45,10 +45,11 @@ EVERYDAY = {  # with an example of each
     "evaluate": "everypoint evaluate results/clip/tracks/quick/tracks.npz clip.annotations.npz",
     "demo": "everypoint demo",
 }
+FOR_DEVELOPERS = ("convert-omnimotion", "evaluate-checkpoints", "demo-pips", "render-")  # beginnings of names
 
 
 class Parser(argparse.ArgumentParser):
-    """A parser whose help shows everyday commands with an example, and lists the others apart."""
+    """A parser whose help shows everyday commands with an example, then the presets, and then other commands."""
 
     def __init__(self) -> None:
         super().__init__(prog="everypoint", usage="everypoint COMMAND ...")
@@ -59,12 +60,21 @@ class Parser(argparse.ArgumentParser):
 
     def format_help(self) -> str:
         """The page that ``everypoint`` shows without arguments."""
+        from everypoint.config.presets import built_in_names, load_preset
+
         lines = {command.dest: command.help for command in self.commands._get_subactions()}
         everyday = [f"  {name:<10}{lines[name]}\n            {EVERYDAY[name]}\n" for name in EVERYDAY]
-        others = [f"  {name:<22}{line}\n" for name, line in lines.items() if name not in EVERYDAY]
+        others = {name: line for name, line in lines.items() if name not in EVERYDAY}
+        tools = {name: others.pop(name) for name in list(others) if name.startswith(FOR_DEVELOPERS)}
+        presets = {name: load_preset(name).description.partition(". ")[0].rstrip(".") for name in built_in_names()}
+        sections = {"Presets, for --methods": presets, "Other commands": others, "For developers": tools}
+        listed = (
+            f"\n{heading}:\n" + "".join(f"  {name:<22}{line}\n" for name, line in section.items())
+            for heading, section in sections.items()
+        )
         return (
-            f"everypoint {__version__} tracks every point in your videos.\n\n{''.join(everyday)}\n"
-            f"Other commands:\n{''.join(others)}\nFor all options of a command: everypoint COMMAND --help\n"
+            f"everypoint {__version__} tracks every point in your videos.\n\n{''.join([*everyday, *listed])}\n"
+            "For all options of a command: everypoint COMMAND --help\n"
         )
 
 

@@ -99,11 +99,11 @@ def shown(text: object) -> str:
 
 
 def nearest(name: str, known: Iterable[str]) -> str:
-    """The cure for an unknown name: the most similar known one, or all of them."""
+    """The cure for an unknown name: known ones that have it as a word, or the most similar one, or all."""
     known = [str(item) for item in known]
-    close = difflib.get_close_matches(str(name), known, n=1, cutoff=0.5)
-    if close:
-        return f"did you mean {close[0]!r}"
+    with_word = [item for item in known if str(name).lower() in item.split("-")]  # raft is no typo for draft
+    if close := with_word[:3] or difflib.get_close_matches(str(name), known, n=1, cutoff=0.5):
+        return f"did you mean {' or '.join(map(repr, close))}"
     return f"known are {', '.join(known)}" if known else "there is none to choose from"
 
 

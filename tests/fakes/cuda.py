@@ -112,10 +112,7 @@ class _FakeCuda(TorchFunctionMode):
         if func is Tensor.cuda:
             func, args = Tensor.to, (args[0], CPU)
         others = [tensor for tensor, place in zip(tensors, places, strict=True) if place != target]
-        found = func(*args, **kwargs)
-        if isinstance(found, torch.Size):  # which tree_map would turn into a plain tuple
-            return found
-        return tree_map(lambda value: self._placed(value, target, others), found)
+        return tree_map(lambda value: self._placed(value, target, others), func(*args, **kwargs), is_leaf=_is_size)
 
     def _placed(self, value: Any, place: str, others: list[Tensor]) -> Any:
         """``value``, remembered on its device; copied if it still shares memory with a tensor of another one."""
@@ -230,3 +227,8 @@ def fake_cuda() -> Iterator[Counter[str]]:
 
             patch.setattr(BackwardCFunction, "apply", watched)
             yield mode.waits
+
+
+def _is_size(value: Any) -> bool:
+    """Whether this is a shape, which ``tree_map`` would turn into a plain tuple."""
+    return isinstance(value, torch.Size)

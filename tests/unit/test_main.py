@@ -13,6 +13,7 @@ import pytest
 
 import everypoint
 from everypoint import __main__ as main_module
+from everypoint.config.presets import built_in_names
 from everypoint.errors import InputError
 from tests.shared import ROOT
 
@@ -134,3 +135,11 @@ def test_a_locale_without_unicode_garbles_nothing(tmp_path):
     command = [sys.executable, "-m", "everypoint", "config", "check", "Größe.yaml"]
     done = subprocess.run(command, env=os.environ | plain, cwd=tmp_path, capture_output=True, check=False)
     assert done.stderr.decode().startswith("everypoint: Größe.yaml: device is 'größer', but")
+
+
+def test_the_help_and_a_wrong_name_lead_to_the_presets(capsys):
+    presets, _, tools = main_module.parser().format_help().partition("For developers:")
+    assert all(f"\n  {name} " in presets for name in built_in_names())
+    assert "render-heads" in tools
+    assert main_module.main(["estimate", "videos", "--methods", "raft"]) == 1
+    assert "did you mean 'omnimotion-raft'" in capsys.readouterr().err

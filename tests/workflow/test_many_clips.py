@@ -104,6 +104,15 @@ def test_shards_give_the_bytes_and_scores_of_a_run_per_video(per_video):
         assert dataset.table["average_jaccard"].to_pylist() == [scores["modes"]["strided"]["average_jaccard"], None]
 
 
+@pytest.mark.parametrize("preset", ["quick", MODEL])
+def test_a_run_without_shards_opens_as_the_same_data_set(per_video, preset):
+    folders = per_video.results, per_video.folder / "sharded"
+    plain, sharded = (everypoint.open_dataset(of, preset, frames=True).select(["scene", "masked"]) for of in folders)
+    columns = ["name", "source", "frames", "points", "confidence", "moving", "average_jaccard"]
+    assert plain.table.select(columns).equals(sharded.table.select(columns))
+    np.testing.assert_equal(*({key: np.array(of) for key, of in d.collate(list(d)).items()} for d in (plain, sharded)))
+
+
 def test_tracks_outlive_their_deleted_frames_and_queries(per_video):
     for stage in ("frames", "queries", "long_tracks", "logs"):
         shutil.rmtree(per_video.results / "scene" / stage)

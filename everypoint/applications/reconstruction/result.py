@@ -164,3 +164,20 @@ def _shot_of(plain: dict[str, Any]) -> Shot:
     camera = plain["camera"]
     lens = camera["lens"] and Lens.model_validate(camera["lens"])
     return Shot(**plain)._replace(camera=Camera(tuple(camera["focal"]), tuple(camera["centre"]), lens))
+
+
+def camera_columns(path: str | os.PathLike[str]) -> dict[str, np.ndarray]:
+    """The cameras in a ``geometry.npz``, with one row per frame. docs/scale.md explains the columns."""
+    geometry = load_geometry(path)
+    shots = geometry.shots
+    count = max([5, *(len(shot.camera.lens.distortion) for shot in shots if shot.camera.lens)])
+    number = np.repeat(np.arange(len(shots), dtype=np.int32), [shot.stop - shot.start for shot in shots])
+    return {
+        "t": np.arange(len(number), dtype=np.int32),
+        "shot": number,
+        "verdict": np.array([shot.verdict for shot in shots])[number],
+        "unit": np.array([shot.unit for shot in shots])[number],
+        "camera_to_world": geometry.camera_to_world,
+        "intrinsics": geometry.intrinsics,
+        "distortion": np.array([shot.camera.distortion(count, "Parquet") for shot in shots])[number],
+    }

@@ -28,6 +28,7 @@ class Experiment(NamedTuple):
     baseline: str
     dataset: str = ""  # its name, if all videos are whole ones of it
     published: Sequence[Mapping[str, object]] = ()
+    name: str = ""  # of its folder; empty for one that is derived from what it compares
 
 
 class Score(NamedTuple):

@@ -7,13 +7,12 @@ import io
 import re
 import unicodedata
 from collections.abc import Sequence
-from pathlib import Path
+from dataclasses import replace
 from typing import NamedTuple
 
 from everypoint.applications.report.experiment import CONFIDENCE, METRICS, Comparison, Row, Score
 from everypoint.applications.report.scores import Metric
 from everypoint.applications.report.tables import shared_protocol, time_text
-from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.stored_tracks import spreadsheet_safe
 
 NONE = "\N{EN DASH}"
@@ -87,6 +86,20 @@ def _explanations(table: Comparison) -> list[str]:
     return [*sentences, "Times are elapsed times per video; the total includes shared stages."]
 
 
+def score_lines(tables: Sequence[Comparison]) -> list[str]:
+    """The main scores as aligned text for a terminal; none without ground truth."""
+    lines = []
+    for table in (table for table in tables if table.mode and table.videos):
+        head, rows, _ = text_table(replace(table, rows=[row for row in table.rows if not row.source]))
+        shown = [k for k, heading in enumerate(head) if heading.endswith("↑")]
+        title = f"{table.mode}, {len(table.videos)} video{'s' * (len(table.videos) != 1)}"
+        cells = [[title, *(head[k].removesuffix(" ↑").replace("δ", "delta") for k in shown)]]
+        cells += [[row[0], *(row[k].replace("±", "+-").replace(NONE, "-") for k in shown)] for row in rows]
+        first, *widths = (max(map(len, column)) for column in zip(*cells, strict=True))
+        lines += ["  ".join([name.ljust(first), *map(str.rjust, scores, widths)]) for name, *scores in cells]
+    return lines
+
+
 def as_csv(tables: Sequence[Comparison]) -> str:
     """All statistics of all metrics, in the units of ``metrics.csv``."""
     text = io.StringIO()
@@ -140,9 +153,3 @@ def _greek(letter: str) -> str:
 
 
 FILES = {"report/table.csv": as_csv, "report/table.md": as_markdown, "report/table.tex": as_latex}
-
-
-def write_tables(results: Path, tables: Sequence[Comparison]) -> None:
-    """Write all formats into a folder of results."""
-    for name, text_of in FILES.items():
-        atomic.write_bytes(results / name, text_of(tables).encode("utf-8", "replace"))

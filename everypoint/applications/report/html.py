@@ -20,19 +20,21 @@ from markupsafe import Markup
 
 from everypoint.applications.report import plots, tables
 from everypoint.applications.report.data import PresetReport, VideoReport, modes_of, presets_of, summed
-from everypoint.applications.report.experiment import Experiment, compare
+from everypoint.applications.report.experiment import Comparison, Experiment, compare
+from everypoint.applications.report.experiment_files import write_experiment
 from everypoint.applications.report.experiment_tables import FILES as TABLE_FILES
-from everypoint.applications.report.experiment_tables import text_table, write_tables
+from everypoint.applications.report.experiment_tables import score_lines, text_table
 from everypoint.applications.report.player import Player, plan_players
 from everypoint.applications.report.published import dataset_tables
 from everypoint.applications.report.scene import GEOMETRY_FILES
-from everypoint.applications.report.scores import BY_THRESHOLD, Means, means_of, metrics_of
+from everypoint.applications.report.scores import BY_THRESHOLD, Means, means_of, metrics_of, over_seeds
 from everypoint.applications.report.table import metrics_csv
 from everypoint.base.artifacts import atomic
 from everypoint.config.sections import ReportOptions
 from everypoint.evaluate import joints
 
 TEMPLATES = Path(__file__).with_name("templates")
+SCORES_FILE = "report/scores.txt"  # the lines of the closing summary
 OPEN_UP_TO = 3  # with more videos, their sections are collapsed at first
 FILES = {  # what people get of a preset, as attributes of its report
     "table": "every position, for spreadsheets",
@@ -70,18 +72,23 @@ def write_report(
         lstrip_blocks=True,
     )
     environment.filters.update(time=tables.time_text, memory=tables.memory)
-    context = page_context(Path(out_html), videos, options, software, experiment.runs if experiment else None)
-    if experiment:
-        comparisons = compare(videos, experiment)
-        write_tables(Path(out_html).parent, comparisons)
-        context["comparisons"] = list(map(text_table, comparisons))
+    results, runs = Path(out_html).parent, experiment.runs if experiment else {of: [of] for of in presets_of(videos)}
+    comparisons = compare(videos, experiment) if experiment else []
+    context = page_context(Path(out_html), videos, options, software, runs, comparisons)
+    for name in TABLE_FILES:  # those of an earlier experiment stay in its own folder
+        (results / name).unlink(missing_ok=True)
+    files = write_experiment(results, videos, experiment, comparisons) if experiment else []
+    context["experiment_files"] = {Path(name).name: relative_link(results / name, Path(out_html)) for name in files}
+    lines = score_lines(comparisons or compare(videos, Experiment(runs, "")))
+    lines += [f"table and figures: {Path(files[0]).parent.as_posix()}"] if files else []
+    atomic.write_bytes(results / SCORES_FILE, "".join(f"{line}\n" for line in lines).encode("utf-8", "replace"))
     template = environment.get_template("report.html.j2")
 
     def write(file: Any) -> None:
         for piece in template.generate(context):  # so that the frames of only one video are in memory at a time
             file.write(piece.encode("utf-8", "replace"))
 
-    table = metrics_csv(videos).encode("utf-8", "replace")  # file names may contain undecodable bytes
+    table = metrics_csv(videos, runs).encode("utf-8", "replace")  # file names may contain undecodable bytes
     atomic.write_bytes(out_csv, table)
     atomic.write_with(out_html, write)
 
@@ -91,13 +98,17 @@ def page_context(
     videos: Sequence[VideoReport],
     options: ReportOptions,
     software: Mapping[str, Any],
-    runs: Mapping[str, Sequence[str]] | None = None,
+    runs: plots.Runs,
+    comparisons: Sequence[Comparison],
 ) -> dict[str, Any]:
-    """The values that the template inserts. The ``runs`` of a method share a colour, and only the first one plays."""
-    presets, means = presets_of(videos), means_of(videos)
-    groups = list(runs.values()) if runs else [[preset] for preset in presets]
-    colours = {run: slot for slot, group in enumerate(groups) for run in group}
-    slots = {preset: colours[preset] for preset in presets}
+    """The values that the template inserts.
+
+    The ``runs`` of a method share a colour, and only the first one plays. The summary has their means.
+    """
+    averaged, groups = over_seeds(videos, runs), list(runs.values())
+    presets, means = presets_of(averaged), means_of(averaged)
+    slots = {name: slot for slot, method in enumerate(runs) for name in (method, *runs[method])}
+    headline = means_of(over_seeds(comparisons[0].videos, runs)) if comparisons else means  # as in the table
     players = plan_players([_first_runs(video, groups) for video in videos], options.max_video_mb)
     style, *scripts = (
         Markup((TEMPLATES / name).read_text("utf-8")) for name in ("report.css", "player.js", "scene.js", "report.js")
@@ -110,7 +121,7 @@ def page_context(
         "script": script,
         "metrics": metrics_of(means),
         "threshold_metrics": BY_THRESHOLD,
-        "facts": tables.facts(videos, presets, means),
+        "facts": tables.facts(videos, presets, headline, runs),
         "presets": presets,
         "slots": slots,
         "means": tables.score_rows(means, metrics_of(means)),
@@ -120,13 +131,18 @@ def page_context(
         "choices": tables.choices(means),
         "mean_cells": tables.mean_cells(presets, means),
         "stage_sums": summed(stage for video in videos for stage in video.stages),
-        "videos": [_video(k, video, players.get(video.name), page, slots, means) for k, video in enumerate(videos)],
+        "filters": plots.filter_charts(videos, runs, slots),
+        "videos": [
+            _video(k, video, players.get(video.name), page, means)
+            | {"cells": tables.video_cells(averaged[k], presets, means), "charts": _charts(video, runs, slots)}
+            for k, video in enumerate(videos)
+        ],
         "opened": _opened(videos, scored=bool(means)),
         "leading": next((k for k, video in enumerate(videos) if means and video.name in players), None),
         "software": software,
-        "comparisons": [],
-        "table_files": list(TABLE_FILES),
-        "curves": Markup("").join(plots.held_out_by_method(video, runs, colours) for video in videos) if runs else "",
+        "descriptions": {method: software["presets"].get(runs[method][0], "") for method in presets},
+        "comparisons": list(map(text_table, comparisons)),
+        "curves": Markup("").join(plots.held_out_by_method(video, runs, slots) for video in videos if comparisons),
     }
 
 
@@ -162,10 +178,8 @@ def _digest(text: str) -> str:
     return "sha256-" + base64.b64encode(hashlib.sha256(text.encode()).digest()).decode()
 
 
-def _video(
-    number: int, video: VideoReport, player: Player | None, page: Path, slots: Mapping[str, int], means: Means
-) -> dict[str, Any]:
-    """The values for one video's section of the page, and for its row of the video-by-preset table."""
+def _video(number: int, video: VideoReport, player: Player | None, page: Path, means: Means) -> dict[str, Any]:
+    """The values for one video's section of the page."""
     scores = means_of([video])
     overlays = [result.overlay or result.trails for result in video.results.values()]
     return {
@@ -174,7 +188,6 @@ def _video(
         "headline": tables.headline(video),
         "details": tables.video_facts(video),
         "status": tables.status(video),
-        "cells": tables.video_cells(video, slots.keys(), means),
         "failures": video.failures,
         "warnings": video.all_warnings,
         "player": player,
@@ -186,7 +199,6 @@ def _video(
         "files": {preset: found for preset, one in video.results.items() if (found := _files(one, page))},
         "scores": tables.score_rows(scores, metrics_of(means)),
         "thresholds": [] if joints.MODE in scores else tables.score_rows(scores, BY_THRESHOLD),
-        "charts": _charts(video, slots),
         "stages": video.stages,
     }
 
@@ -204,14 +216,13 @@ def _geometry_files(cameras: Path, page: Path) -> list[dict[str, str]]:
     return [{"name": path.name, "what": what, "link": relative_link(path, page)} for path, what in paths.items()]
 
 
-def _charts(video: VideoReport, slots: Mapping[str, int]) -> Markup:
+def _charts(video: VideoReport, runs: plots.Runs, slots: Mapping[str, int]) -> Markup:
     metrics = {preset: result.metrics for preset, result in video.results.items() if result.metrics}
-    filters = {preset: result.filter_stats for preset, result in video.results.items() if result.filter_stats}
     figures = Markup("")
     for mode in modes_of([video]):
         if mode != joints.MODE:
             figures += plots.over_time(metrics, mode, slots) + plots.delta_by_threshold(metrics, mode, slots)
-    figures += plots.kept_by_gap(filters, slots)
+    figures += plots.filter_charts([video], runs, slots)
     training = {preset: result.train_rows for preset, result in video.results.items()}
     figures += plots.scores_by_step(training, slots)
     figures += Markup("").join(plots.depth_by_step(preset, of.snapshots) for preset, of in video.results.items())

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from statistics import fmean
 from typing import Any
@@ -17,6 +18,8 @@ from everypoint.base.artifacts.runs.fit_log import EXTRA_LOSS
 from everypoint.evaluate.tapvid import THRESHOLDS
 
 Slots = Mapping[str, int]  # preset -> colour
+Runs = Mapping[str, Sequence[str]]  # method -> one run per seed
+CHECKS = {"Cycle check": "cycle_rejected", "Appearance check": "appearance_vetoed"}  # and their keys in filter.json
 APART = 6  # colour of moving points, with that of still ones after it; few reports have so many presets
 MOST_PICTURES = 8  # of the pseudo-depth during one fit
 
@@ -26,7 +29,7 @@ def over_time(metrics: Mapping[str, Mapping[str, Any]], mode: str, slots: Slots)
     jaccard, error = [], []
     for preset, measured in metrics.items():
         curves = measured["per_frame"].get(mode, {})
-        values = _percent(curves.get("average_jaccard", ()))
+        values = percent(curves.get("average_jaccard", ()))
         jaccard.append(Series(preset, range(len(values)), values, slots[preset]))
         values = curves.get("error_median", ())
         error.append(Series(preset, range(len(values)), values, slots[preset]))
@@ -39,7 +42,7 @@ def accuracy_by_time(means: Means, slots: Slots) -> Markup:
     """Position accuracy against the number of frames since the query, with one chart per query mode."""
     figures = Markup("")
     for mode, group in means.items():
-        bars = [Series(preset, [], _percent(mean.by_time), slots[preset]) for preset, mean in group.items()]
+        bars = [Series(preset, [], percent(mean.by_time), slots[preset]) for preset, mean in group.items()]
         labels = [str(2**k) for k in range(max((len(bar.y) for bar in bars), default=0))]
         title = f"Accuracy by time since the query ({mode})"
         figures += bar_chart(title, labels, bars, "frames from the query, up to", "δ avg, %")
@@ -51,26 +54,42 @@ def delta_by_threshold(metrics: Mapping[str, Mapping[str, Any]], mode: str, slot
     bars = []
     for preset, measured in metrics.items():
         scores = measured["modes"].get(mode, {})
-        shares = _percent([scores.get(f"pts_within_{threshold}") for threshold in THRESHOLDS])
+        shares = percent([scores.get(f"pts_within_{threshold}") for threshold in THRESHOLDS])
         bars.append(Series(preset, [], shares, slots[preset]))
     labels = [f"{threshold} px" for threshold in THRESHOLDS]
     return bar_chart(f"Points within a threshold ({mode})", labels, bars, "error below", "visible points, %")
 
 
-def kept_by_gap(filters: Mapping[str, Mapping[str, Any]], slots: Slots) -> Markup:
-    """Share of flow pixels that became matches, by the gap |j - i| in frames, from each ``filter.json``."""
-    series = []
-    for preset, statistics in filters.items():
-        shares = {int(gap): 100 * entry["kept"] for gap, entry in statistics.get("by_gap", {}).items()}
-        series.append(Series(preset, sorted(shares), [shares[gap] for gap in sorted(shares)], slots[preset]))
-    gaps = sorted({gap for line in series for gap in line.x})
-    if len(gaps) <= 12:  # few gaps, often powers of two, are easier to read as bars
-        bars = [
-            Series(line.name, [], [dict(zip(line.x, line.y, strict=True)).get(gap) for gap in gaps], line.slot)
-            for line in series
-        ]
-        return bar_chart("Matches kept by the filter", [str(gap) for gap in gaps], bars, "gap in frames", "kept, %")
-    return line_chart("Matches kept by the filter", series, "gap in frames", "kept, %", y_range=(0, 100))
+def rejected_by_gap(videos: Sequence[VideoReport], runs: Runs, slots: Slots) -> dict[str, list[Series]]:
+    """For each check of the filter, the share of correspondences that it has rejected, by their gap in frames.
+
+    Each method that has a ``filter.json`` gets a line, which is the mean over the videos.
+    """
+    found: dict[str, list[Series]] = {check: [] for check in CHECKS}
+    for method, own in runs.items():
+        filters = [of.filter_stats for video in videos for run in own if (of := video.results.get(run))]
+        by_gap: dict[int, list[Mapping[str, float]]] = {}
+        for gap, shares in (item for of in filters if of for item in of.get("by_gap", {}).items()):
+            passed = shares["kept"] + shares.get("appearance_vetoed", 0)
+            by_gap.setdefault(int(gap), []).append({"cycle_rejected": max(0, 1 - passed)} | shares)
+        gaps = sorted(by_gap)
+        for check, key in CHECKS.items() if gaps else ():
+            means = [100 * fmean(shares.get(key, 0) for shares in by_gap[gap]) for gap in gaps]
+            found[check].append(Series(method, gaps, means, slots[method]))
+    return found
+
+
+def filter_charts(videos: Sequence[VideoReport], runs: Runs, slots: Slots) -> Markup:
+    """One chart per check of :func:`rejected_by_gap`."""
+    figures, labels = Markup(""), ("gap in frames", "rejected, %")
+    for check, series in rejected_by_gap(videos, runs, slots).items():
+        gaps, title = sorted({gap for line in series for gap in line.x}), f"Rejected by the {check.lower()}"
+        if len(gaps) > 12:
+            figures += line_chart(title, series, *labels, y_range=(0, 100))
+        else:  # few gaps, often powers of two, are easier to read as bars
+            bars = [replace(of, y=list(map(dict(zip(of.x, of.y, strict=True)).get, gaps))) for of in series]
+            figures += bar_chart(title, list(map(str, gaps)), bars, *labels)
+    return figures
 
 
 def loss_curve(training: Mapping[str, Sequence[Mapping[str, Any]]], slots: Slots) -> Markup:
@@ -103,7 +122,7 @@ def scores_by_step(training: Mapping[str, Sequence[Mapping[str, Any]]], slots: S
     series = []
     for preset, rows in training.items():
         scored = [row for row in rows if "average_jaccard" in row]
-        values = _percent([row["average_jaccard"] for row in scored])
+        values = percent([row["average_jaccard"] for row in scored])
         series.append(Series(preset, [row["step"] for row in scored], values, slots[preset]))
     return line_chart("AJ of the model during training (strided)", series, "step", "AJ, %", y_range=(0, 100))
 
@@ -121,8 +140,14 @@ def depth_by_step(preset: str, pictures: Mapping[int, Path]) -> Markup:
     return Markup('<figure class="chart strip"><figcaption>{}</figcaption><ol>{}</ol></figure>').format(caption, items)
 
 
-def held_out_by_method(video: VideoReport, runs: Mapping[str, Sequence[str]], slots: Slots) -> Markup:
-    """The held-out errors of an experiment on one video: one line per method, the mean over its runs."""
+def held_out_by_method(video: VideoReport, runs: Runs, slots: Slots) -> Markup:
+    """The chart of :func:`held_out_errors`."""
+    series, points = held_out_errors(video, runs, slots)
+    return line_chart(video.name, series, "step", f"median of {points} points, px", log_y=True)
+
+
+def held_out_errors(video: VideoReport, runs: Runs, slots: Slots) -> tuple[list[Series], str]:
+    """The held-out errors on one video, as each method's mean over its runs, and which points they cover."""
     logs = {run: result.train_rows for run, result in video.results.items()}
     moving = all("error_moving" in row for rows in logs.values() for row in rows if "error" in row)
     key, points = ("error_moving", "moving") if moving else ("error", "all")
@@ -132,8 +157,8 @@ def held_out_by_method(video: VideoReport, runs: Mapping[str, Sequence[str]], sl
         for row in (row for run in own for row in logs.get(run, ()) if row.get(key) is not None):
             errors.setdefault(row["step"], []).append(row[key])
         steps = sorted(errors)
-        series.append(Series(method, steps, [fmean(errors[step]) for step in steps], slots[own[0]]))
-    return line_chart(video.name, series, "step", f"median of {points} points, px", log_y=True)
+        series.append(Series(method, steps, [fmean(errors[step]) for step in steps], slots[method]))
+    return series, points
 
 
 def _by_step(
@@ -152,5 +177,6 @@ def _by_step(
     return line_chart(title, series, *labels, log_y=log_y, phases=phases)
 
 
-def _percent(shares: Sequence[float | None]) -> list[float | None]:
+def percent(shares: Sequence[float | None]) -> list[float | None]:
+    """Fractions in percent; missing ones stay missing."""
     return [None if share is None else 100 * share for share in shares]

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from statistics import fmean
 from typing import Any
 
-from everypoint.applications.report.data import VideoReport, finite, modes_of, presets_of
+from everypoint.applications.report.data import PresetReport, VideoReport, finite, modes_of, presets_of
 from everypoint.evaluate import joints
 from everypoint.evaluate.protocol import mean_over_videos
 
@@ -131,6 +131,27 @@ def means_of(videos: Sequence[VideoReport]) -> Means:
                 names = [video.name for video in measured]
                 group[preset] = Mean(names, protocols, values, counted, _mean_by_time(metrics, mode))
     return means
+
+
+def over_seeds(videos: Sequence[VideoReport], runs: Mapping[str, Sequence[str]]) -> list[VideoReport]:
+    """The videos with one result per method, whose scores are the means over the method's finished ``runs``."""
+
+    def merged(results: Sequence[PresetReport]) -> PresetReport:
+        metrics = [result.metrics for result in results if result.metrics]
+        if not metrics:
+            return results[0]
+        modes, by_time = {}, {}
+        for mode, first in metrics[0]["modes"].items():
+            counts = {key: value for key, value in first.items() if key.endswith("queries")}
+            modes[mode] = mean_over_videos(of["modes"][mode] for of in metrics)[0] | counts
+            by_time[mode] = {"average_pts_within_thresh": _mean_by_time(metrics, mode)}
+        return PresetReport({**metrics[0], "modes": modes, "by_time": by_time})
+
+    def by_method(video: VideoReport) -> dict[str, PresetReport]:
+        groups = {method: [video.results[run] for run in own if run in video.results] for method, own in runs.items()}
+        return {method: merged(results) for method, results in groups.items() if results}
+
+    return [replace(video, results=by_method(video)) for video in videos]
 
 
 def _mean_by_time(metrics: Iterable[Mapping[str, Any]], mode: str) -> list[float | None]:

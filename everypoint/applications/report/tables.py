@@ -132,8 +132,10 @@ def status(video: VideoReport) -> str:
     return "warning" if video.all_warnings else "ok"
 
 
-def facts(videos: Sequence[VideoReport], presets: Sequence[str], means: Means) -> list[tuple[str, str, str]]:
-    """The tiles at the top of the page: (number, label, remark)."""
+def facts(
+    videos: Sequence[VideoReport], presets: Sequence[str], means: Means, runs: Mapping[str, Sequence[str]]
+) -> list[tuple[str, str, str]]:
+    """The tiles at the top of the page: (number, label, remark). ``means`` are over each preset's ``runs``."""
     failed = sum(bool(video.failures) for video in videos)
     warned = sum(status(video) == "warning" for video in videos)
     remark = ", ".join(text for n, text in ((failed, f"{failed} failed"), (warned, f"{warned} with warnings")) if n)
@@ -148,6 +150,7 @@ def facts(videos: Sequence[VideoReport], presets: Sequence[str], means: Means) -
             queries = {"strided": "queries every few frames", "first": "queries where points appear"}.get(mode, mode)
             scored = group[best].videos
             where = f"on “{scored[0]}”" if len(scored) == 1 else f"mean of {len(scored)} videos with ground truth"
+            where += f", mean of {len(runs[best])} seeds" * (len(runs[best]) > 1)
             remark = f"{where}; {'highest: ' * (len(known) > 1)}preset “{best}”, {queries}"
             rendered = sum(video.rendered for video in videos if video.name in scored)
             scenes = ", partly" * (rendered < len(scored)) + (

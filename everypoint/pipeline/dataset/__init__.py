@@ -3,6 +3,7 @@
 * ``layout`` names the files. ``clip_tables`` reads and writes the row of each clip, and ``track_files`` its tracks.
 * ``assignment`` gives each clip its shard for good, and ``completeness`` compares the files with it.
 * ``dataset.Dataset`` is what users hold, and ``batches`` collates its clips for torch.
+* ``video_folders`` reads the results of a run without shards as such a data set.
 * ``summary`` counts clips and groups failures. ``sources`` decodes a clip's frames again.
 
 ``plan/shards/`` decides what is computed, and ``shards/`` computes it.

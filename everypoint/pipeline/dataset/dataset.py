@@ -1,4 +1,4 @@
-"""The data set that users hold: the clips of a run with shards, read one at a time."""
+"""The data set that users hold: the clips of a run, read one at a time."""
 
 from __future__ import annotations
 
@@ -7,7 +7,8 @@ import functools
 import json
 import operator
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -17,6 +18,7 @@ import pyarrow.compute as pc
 from numpy.typing import ArrayLike
 
 from everypoint.base.artifacts.runs.run_options import load_run_options
+from everypoint.base.artifacts.stored_tracks import Tracks as StoredTracks
 from everypoint.data.video.sources.names import safe_name
 from everypoint.errors import InputError, nearest, shown
 from everypoint.pipeline.dataset import sources
@@ -26,6 +28,7 @@ from everypoint.pipeline.dataset.layout import DONE, Layout, is_dataset, presets
 from everypoint.pipeline.dataset.stage_tables import read_columns, stages_in
 from everypoint.pipeline.dataset.superseded import warn_of_mixed_options
 from everypoint.pipeline.dataset.track_files import read_tracks
+from everypoint.pipeline.dataset.video_folders import VideoFolders, tracked_presets
 from everypoint.results import Tracks
 
 if TYPE_CHECKING:
@@ -39,6 +42,29 @@ class UnknownClipError(InputError, LookupError):
     """A data set has no tracks under this name."""
 
 
+@dataclass(frozen=True)
+class ShardFiles(Layout):
+    """The Parquet files of one preset, read as :class:`VideoFolders` reads the results of a run without shards."""
+
+    def rows(self) -> pa.Table:
+        """One row per clip, also for those whose shards are missing."""
+        rows: Any = with_missing_clips(self, read_tables(self))
+        warn_of_mixed_options(self, rows.select(["name", "options", "version"]).filter(pc.equal(rows["status"], DONE)))
+        return rows
+
+    def read(self, row: Mapping[str, Any]) -> StoredTracks:
+        """The tracks of a clip."""
+        return read_tracks(self.tracks(row["shard"], row["part"]), row)
+
+    def frames(self, row: Mapping[str, Any], tracks: StoredTracks) -> np.ndarray:
+        """The frames of a clip, decoded from its source."""
+        return sources.frames_of(sources.entry_of_row(row), tracks)
+
+    def cameras(self, row: Mapping[str, Any]) -> dict[str, np.ndarray] | None:
+        """The cameras of a clip; None if it has none."""
+        return read_columns(self, "geometry", row) if "geometry" in stages_in(row["version"]) else None
+
+
 class Dataset:
     """The tracked clips of one preset. ``dataset[0]`` and ``dataset["name"]`` read the :class:`Tracks` of one.
 
@@ -50,9 +76,11 @@ class Dataset:
         preset: the name of the preset.
     """
 
-    def __init__(self, layout: Layout, table: pa.Table, failures: pa.Table, *, frames: bool = False) -> None:
-        self.table, self.failures, self.preset = table, failures, layout.preset
-        self._layout, self._with_frames = layout, frames
+    def __init__(
+        self, files: ShardFiles | VideoFolders, table: pa.Table, failures: pa.Table, *, frames: bool = False
+    ) -> None:
+        self.table, self.failures, self.preset = table, failures, files.preset
+        self._files, self._with_frames = files, frames
         self._indices: dict[tuple[str, ...], dict[tuple[Any, ...], list[int]]] = {}  # of find, by its columns
 
     def __len__(self) -> int:
@@ -72,8 +100,8 @@ class Dataset:
         if not -len(self) <= number < len(self):
             raise IndexError(f"there is no clip {number}: the data set has {len(self)}")
         row = {column: self.table[column][number].as_py() for column in NEEDED}
-        tracks = read_tracks(self._layout.tracks(row["shard"], row["part"]), row)
-        frames = sources.frames_of(sources.entry_of_row(row), tracks) if self._with_frames else None
+        tracks = self._files.read(row)
+        frames = self._files.frames(row, tracks) if self._with_frames else None
         columns = {"columns": json.loads(row["listed"])} if row["listed"] else {}
         fields: dict[str, Any] = vars(tracks) | {"frames": frames, "meta": tracks.meta | columns}
         return Tracks(**fields)
@@ -123,10 +151,10 @@ class Dataset:
 
         Among them are ``camera_to_world`` [T, 4, 4] and ``intrinsics`` [T, 3, 3].
         """
-        row = self.table.slice(self.index(name), 1).to_pylist()[0]
-        if "geometry" not in stages_in(row["version"]):
+        cameras = self._files.cameras(self.table.slice(self.index(name), 1).to_pylist()[0])
+        if cameras is None:
             raise InputError(f"{shown(name)} has no cameras", cure="run again with --geometry")
-        return read_columns(self._layout, "geometry", row)
+        return cameras
 
     def filter(self, condition: pc.Expression | ArrayLike) -> Dataset:
         """The clips whose rows of ``table`` meet a condition.
@@ -139,12 +167,12 @@ class Dataset:
             if condition.dtype != bool or condition.shape != (len(self),):
                 why = f"it is {condition.dtype} {list(condition.shape)}"
                 raise InputError("this condition cannot filter the clips", why, f"pass bool [{len(self)}]")
-        return Dataset(self._layout, self.table.filter(condition), self.failures, frames=self._with_frames)
+        return Dataset(self._files, self.table.filter(condition), self.failures, frames=self._with_frames)
 
     def select(self, names: Sequence[str]) -> Dataset:
         """The clips with these names, in this order: a split, for example."""
         numbers = pa.array([self.index(name) for name in names], pa.int64())
-        return Dataset(self._layout, self.table.take(numbers), self.failures, frames=self._with_frames)
+        return Dataset(self._files, self.table.take(numbers), self.failures, frames=self._with_frames)
 
     @staticmethod
     def collate(clips: Sequence[Tracks]) -> Batch:
@@ -160,30 +188,28 @@ class Dataset:
 
 
 def open_dataset(results: str | os.PathLike[str], preset: str | None = None, *, frames: bool = False) -> Dataset:
-    """Open the results of a run with shards; see docs/datasets.md. Clips that are missing count as failures.
+    """Open the results of a run, with or without shards; see docs/datasets.md. Missing clips count as failures.
 
     Args:
         results: the folder of results.
-        preset: needed only if the run had several.
+        preset: needed only if the run had several. A further seed is named as its folders are: ``NAME-seed1``.
         frames: also decode each clip from its source, into ``Tracks.frames``. That takes much longer than its tracks.
 
     Raises :class:`everypoint.errors.EverypointError` if there is no such data set.
     """
     folder = Path(results).expanduser().absolute()
-    layout = Layout(folder, _chosen_preset(folder, preset))
-    rows: Any = with_missing_clips(layout, read_tables(layout))
+    files = (ShardFiles if is_dataset(folder) else VideoFolders)(folder, _chosen_preset(folder, preset))
+    rows: Any = files.rows()
     done = pc.equal(rows["status"], DONE)
-    warn_of_mixed_options(layout, rows.select(["name", "options", "version"]).filter(done))
-    return Dataset(layout, rows.filter(done), rows.filter(pc.invert(done)), frames=frames)
+    return Dataset(files, rows.filter(done), rows.filter(pc.invert(done)), frames=frames)
 
 
 def _chosen_preset(folder: Path, preset: str | None) -> str:
-    if not is_dataset(folder):
-        why = "it has no results of a run with shards" if folder.is_dir() else "there is no such folder"
-        raise InputError(f"{shown(folder)} is not a data set", why, "make one with everypoint run --shard-size N")
-    known = presets_in(folder)
+    if not folder.is_dir():
+        raise InputError(f"{shown(folder)} is not a data set", "there is no such folder", "name the results of a run")
+    known = presets_in(folder) if is_dataset(folder) else tracked_presets(folder)
     if not known:
-        raise InputError(f"{shown(folder)} has no finished shard", cure="wait for the run, or start it again")
+        raise InputError(f"{shown(folder)} has no finished tracks", cure="wait for the run, or start it again")
     if preset is not None:
         if preset not in known:
             raise InputError(f"{shown(folder)} has no tracks of {preset!r}", cure=nearest(preset, known))

@@ -62,22 +62,9 @@ def _lens_beside(step: Step) -> dict[str, Any]:
 
 
 def _cameras(path: str) -> dict[str, np.ndarray]:
-    """One row per frame. docs/scale.md explains the columns."""
-    from everypoint.applications.reconstruction.result import load_geometry
+    from everypoint.applications.reconstruction.result import camera_columns
 
-    geometry = load_geometry(path)
-    shots = geometry.shots
-    count = max([5, *(len(shot.camera.lens.distortion) for shot in shots if shot.camera.lens)])
-    number = np.repeat(np.arange(len(shots), dtype=np.int32), [shot.stop - shot.start for shot in shots])
-    return {
-        "t": np.arange(len(number), dtype=np.int32),
-        "shot": number,
-        "verdict": np.array([shot.verdict for shot in shots])[number],
-        "unit": np.array([shot.unit for shot in shots])[number],
-        "camera_to_world": geometry.camera_to_world,
-        "intrinsics": geometry.intrinsics,
-        "distortion": np.array([shot.camera.distortion(count, "Parquet") for shot in shots])[number],
-    }
+    return camera_columns(path)
 
 
 STAGE = Stage(

@@ -10,6 +10,7 @@ import pytest
 
 from everypoint.applications.report import plots
 from everypoint.applications.report.charts import MOST_POINTS, Series, _log_ticks, _ticks, bar_chart, line_chart, number
+from everypoint.applications.report.data import PresetReport, VideoReport
 from tests.unit.applications.report.made import metrics
 
 SLOTS = {"chain": 0, "best": 1}
@@ -101,14 +102,20 @@ def test_figures_of_the_report() -> None:
     assert plots.over_time({"chain": metrics(0.3, "first")}, "strided", SLOTS) == ""
 
 
-def test_kept_by_gap_has_bars_for_few_gaps_and_a_line_for_many() -> None:
-    few = {"chain": {"sources": {}}, "best": {"by_gap": {"1": {"kept": 0.9}, "2": {"kept": 0.5}}}}
-    assert plots.kept_by_gap(few, SLOTS).count('class="bar series') == 2
-    many = {"best": {"by_gap": {str(gap): {"kept": 1 / gap} for gap in range(1, 40)}}}
-    points = _points(plots.kept_by_gap(many, SLOTS))
+def test_the_filters_checks_have_bars_for_few_gaps_and_a_line_for_many() -> None:
+    def videos(*filters):
+        return [VideoReport("clip", results={"chain": PresetReport(filter_stats=of)}) for of in filters]
+
+    runs = {"chain": ["chain"]}
+    few = videos(*({"by_gap": {"2": {"kept": kept, "appearance_vetoed": 0.1}}} for kept in (0.7, 0.5)), {"sources": {}})
+    (cycle,), (appearance,) = plots.rejected_by_gap(few, runs, SLOTS).values()
+    assert (cycle.x, cycle.y, appearance.y) == ([2], pytest.approx([30]), pytest.approx([10]))
+    assert plots.filter_charts(few, runs, SLOTS).count('class="bar series') == 2
+    many = videos({"by_gap": {str(gap): {"kept": 1 / gap} for gap in range(1, 40)}})
+    points = _points(plots.filter_charts(many, runs, SLOTS).partition("</figure>")[0])
     assert len(points) == 39
     assert points == sorted(points)  # by gap, not by its text
-    assert plots.kept_by_gap({}, SLOTS) == ""
+    assert plots.filter_charts(videos(None), runs, SLOTS) == ""
 
 
 def test_loss_curve() -> None:

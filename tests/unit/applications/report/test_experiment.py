@@ -4,6 +4,7 @@ import csv
 import io
 import shutil
 import subprocess
+from xml.etree import ElementTree
 
 import numpy as np
 import pytest
@@ -74,6 +75,7 @@ def test_an_ablation_on_badja_compares_pck_t():
         ([VideoReport("one", results={"base": PresetReport(seconds=1.0)})], "1 video (no scores)"),
     ],
 )
+@pytest.mark.slow_repeats
 def test_incomplete_results_still_give_a_page(videos, sentence, tmp_path):
     write(tmp_path, videos, {}, ReportOptions(), WITH_PAPER._asdict())
     assert sentence in (tmp_path / "report.html").read_text("utf-8")
@@ -87,6 +89,7 @@ def test_published_figures_need_an_equal_protocol(other):
     assert table.notes[0].startswith("The figures of A & B are not shown")
 
 
+@pytest.mark.slow
 def test_names_stay_text(tmp_path):
     tables = compare(VIDEOS, WITH_PAPER)
     rows = list(csv.DictReader(io.StringIO(as_csv(tables))))
@@ -112,3 +115,40 @@ def test_the_latex_compiles_and_fits_the_page(tmp_path):
     )
     assert run.returncode == 0, run.stdout
     assert b"Overfull" not in run.stdout
+
+
+def folders_after(results, videos, experiment):
+    write(results, videos, {}, ReportOptions(), experiment and experiment._asdict())
+    return {path.name: {of.name: of.read_bytes() for of in path.iterdir()} for path in results.glob("report/exp*/*")}
+
+
+@pytest.mark.slow
+def test_an_experiment_keeps_its_table_and_figures_through_later_runs(tmp_path):
+    first = folders_after(tmp_path, VIDEOS, Experiment(RUNS, "base"))
+    (files,) = first.values()
+    assert files["table.csv"] == (tmp_path / "report/table.csv").read_bytes()
+    for name in ("scores-strided", "thresholds-strided", "training"):
+        assert files[f"{name}.pdf"].startswith(b"%PDF")
+        assert ElementTree.fromstring(files[f"{name}.svg"]).tag.endswith("svg")
+    assert b"<!-- 63.0 -->" in files["scores-strided.svg"]
+    assert folders_after(tmp_path, VIDEOS, Experiment(RUNS, "base")) == first
+    later = folders_after(tmp_path, VIDEOS[:1], Experiment(RUNS, "base"))
+    assert len(later) == 2
+    assert later.items() >= first.items()
+    assert folders_after(tmp_path, VIDEOS, None) == later
+    assert not list(tmp_path.glob("report/table.*"))
+    assert "mine" in folders_after(tmp_path, VIDEOS, Experiment(RUNS, "base", name="mine"))
+
+
+@pytest.mark.slow
+def test_the_headline_and_the_summary_have_the_tables_mean_over_seeds(tmp_path):
+    write(tmp_path, [*VIDEOS, video("hard", 0.1, 0.1, None)], {}, ReportOptions(), Experiment(RUNS, "base")._asdict())
+    page = (tmp_path / "report.html").read_text("utf-8")
+    assert "<strong>63.0 %</strong>" in page
+    assert "<strong>2</strong><span>presets" in page
+    assert (tmp_path / "report/scores.txt").read_text("ascii").splitlines()[2].split()[:4] == [
+        "a_b",
+        "63.0",
+        "+-",
+        "2.8",
+    ]

@@ -8,7 +8,7 @@ from everypoint.applications.report.scores import Mean
 def test_the_headline_says_where_its_figure_is_from():
     def remark(*names):
         means = {"strided": {"quick": Mean(names, [], {"average_jaccard": 0.9}, {})}}
-        return tables.facts([VideoReport(name) for name in "abc"], ["quick"], means)[2][2]
+        return tables.facts([VideoReport(name) for name in "abc"], ["quick"], means, {"quick": ["quick"]})[2][2]
 
     assert remark("b").startswith("on “b”")
     assert remark("b", "c").startswith("mean of 2 videos")

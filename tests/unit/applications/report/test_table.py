@@ -6,13 +6,14 @@ import csv
 import io
 import math
 
+import numpy as np
 import pytest
 
 from everypoint.applications.report.data import Failure, PresetReport, VideoReport
 from everypoint.applications.report.scores import MAIN, common_protocol, protocol_short
 from everypoint.applications.report.table import metrics_csv
-from everypoint.base.artifacts.stored_tracks import spreadsheet_safe
-from tests.unit.applications.report.made import PROTOCOL, metrics, video
+from everypoint.base.artifacts.stored_tracks import save_tracks, spreadsheet_safe
+from tests.unit.applications.report.made import PROTOCOL, metrics, tracks_of, video
 
 
 def _rows(videos: list[VideoReport]) -> list[dict[str, str]]:
@@ -110,3 +111,13 @@ def test_shown_numbers() -> None:
         for metric, value in zip(MAIN, [0.51234, None, 1.0, 1.236, 55.55, math.nan, 2, 0.25, 12], strict=True)
     }
     assert list(shown.values()) == ["51.2", "–", "100.0", "1.24", "55.5", "–", "2.00", "25.0", "12"]  # noqa: RUF001
+
+
+def test_rows_name_their_method_and_seed_and_all_shares_are_fractions(tmp_path) -> None:
+    tracks = tracks_of(np.zeros((2, 1, 2)), (8, 8))
+    tracks.meta["seed"] = 3
+    save_tracks(tmp_path / "tracks.npz", tracks)
+    one = VideoReport("a", results={"fit-seed3": PresetReport(metrics(), tracks=tmp_path / "tracks.npz")})
+    rows = list(csv.DictReader(io.StringIO(metrics_csv([one], {"fit": ["fit", "fit-seed3"]}))))
+    columns = "method", "seed", "average_jaccard", "d_avg", "survival_16", "median_l2"
+    assert [[row[key] for key in columns] for row in rows] == 2 * [["fit", "3", "0.5", "0.61", "0.925", "1.25"]]

@@ -10,6 +10,7 @@ import pytest
 
 import everypoint
 from everypoint.__main__ import main
+from everypoint.base.artifacts.stored_tracks import save_tracks
 from everypoint.errors import ArtifactError, InputError
 from everypoint.pipeline.dataset import clip_tables, parquet, track_files
 from everypoint.pipeline.dataset.layout import Layout
@@ -159,3 +160,16 @@ def test_listed_columns_get_one_type_in_all_shards(tmp_path):
     clip_tables.unify_tables(layout)
     expected = {"a": [1.0, 0.5], "b": ["1", "x"], "c": [[], ["y"]], "list_FPS": ["{}", None]}
     assert pq.read_table(tmp_path / "clips/draft", columns=list(expected)).to_pydict() == expected
+
+
+def test_a_run_without_shards_has_the_videos_of_its_report_and_lists_those_without_tracks(tmp_path):
+    for name in ("done", "failed", "removed"):
+        save_tracks(tmp_path / name / "tracks/draft/tracks.npz", CLIPS["c"])
+    assert everypoint.open_dataset(tmp_path).names == ["done", "failed", "removed"]
+    rows = "video,preset,status,note", "done,draft,ok,", "failed,draft,failed,It is text.", "lost,draft,ok,"
+    (tmp_path / "metrics.csv").write_text("\n".join(rows), "utf-8")
+    dataset = pickle.loads(pickle.dumps(everypoint.open_dataset(tmp_path)))
+    assert (dataset.names, dataset.failures["name"].to_pylist()) == (["done"], ["failed", "lost"])
+    assert npz_bytes(dataset[0]) == npz_bytes(CLIPS["c"])
+    with pytest.raises(InputError, match="It is text"):
+        dataset["failed"]
