@@ -40,6 +40,11 @@ class PublishedScores(Options):
 class TableOptions(Options):
     """The table that compares methods over seeds and videos."""
 
+    name: str | None = Field(
+        None,
+        pattern=r"^[A-Za-z0-9]([A-Za-z0-9_.+-]{0,58}[A-Za-z0-9])?$",
+        description="The folder in `report/experiments` for the table and figures. Null: a new one per experiment.",
+    )
     baseline: str | None = Field(None, description="The method that the others are compared with. null: the first.")
     published: tuple[PublishedScores, ...] = Field(
         (), description="Figures of papers, with source and protocol. They are shown only if the run has that protocol."

@@ -112,7 +112,7 @@ class _FakeCuda(TorchFunctionMode):
         if func is Tensor.cuda:
             func, args = Tensor.to, (args[0], CPU)
         others = [tensor for tensor, place in zip(tensors, places, strict=True) if place != target]
-        return tree_map(lambda value: self._placed(value, target, others), func(*args, **kwargs), is_leaf=_is_size)
+        return _mapped(lambda value: self._placed(value, target, others), func(*args, **kwargs))
 
     def _placed(self, value: Any, place: str, others: list[Tensor]) -> Any:
         """``value``, remembered on its device; copied if it still shares memory with a tensor of another one."""
@@ -229,6 +229,6 @@ def fake_cuda() -> Iterator[Counter[str]]:
             yield mode.waits
 
 
-def _is_size(value: Any) -> bool:
-    """Whether this is a shape, which ``tree_map`` would turn into a plain tuple."""
-    return isinstance(value, torch.Size)
+def _mapped(work: Any, value: Any) -> Any:
+    """``tree_map``, which alone would turn a shape into a plain tuple."""
+    return value if isinstance(value, torch.Size) else tree_map(work, value)

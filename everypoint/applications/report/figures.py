@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import io
+import functools
 import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
@@ -49,8 +49,8 @@ def write_figures(folder: Path, tables: Sequence[Comparison], runs: Runs) -> lis
         warnings.filterwarnings("ignore", "Glyph .* missing from")  # a name may be in any script
         for name, figure in _figures(tables, runs):
             for suffix, metadata in WITHOUT_DATE.items():
-                figure.savefig(content := io.BytesIO(), format=suffix, metadata=metadata)
-                atomic.write_bytes(folder / f"{name}.{suffix}", content.getvalue())
+                save = functools.partial(figure.savefig, format=suffix, metadata=metadata)
+                atomic.write_with(folder / f"{name}.{suffix}", save)
                 written.append(f"{name}.{suffix}")
     return written
 

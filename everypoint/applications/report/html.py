@@ -30,11 +30,11 @@ from everypoint.applications.report.scene import GEOMETRY_FILES
 from everypoint.applications.report.scores import BY_THRESHOLD, Means, means_of, metrics_of, over_seeds
 from everypoint.applications.report.table import metrics_csv
 from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.runs.result import SCORES_FILE
 from everypoint.config.sections import ReportOptions
 from everypoint.evaluate import joints
 
 TEMPLATES = Path(__file__).with_name("templates")
-SCORES_FILE = "report/scores.txt"  # the lines of the closing summary
 OPEN_UP_TO = 3  # with more videos, their sections are collapsed at first
 FILES = {  # what people get of a preset, as attributes of its report
     "table": "every position, for spreadsheets",
@@ -80,8 +80,7 @@ def write_report(
     files = write_experiment(results, videos, experiment, comparisons) if experiment else []
     context["experiment_files"] = {Path(name).name: relative_link(results / name, Path(out_html)) for name in files}
     lines = score_lines(comparisons or compare(videos, Experiment(runs, "")))
-    lines += [f"table and figures: {Path(files[0]).parent.as_posix()}"] if files else []
-    atomic.write_bytes(results / SCORES_FILE, "".join(f"{line}\n" for line in lines).encode("utf-8", "replace"))
+    atomic.write_json(results / SCORES_FILE, {"lines": lines, "figures": [of for of in files if of.endswith(".pdf")]})
     template = environment.get_template("report.html.j2")
 
     def write(file: Any) -> None:

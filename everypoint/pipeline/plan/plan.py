@@ -89,7 +89,8 @@ class Plan(Rules):
             runs.setdefault(run.method, []).append(name)
         baseline = self.config.table.baseline or next(iter(runs))
         published = self.config.table.depends()["published"]
-        return {"experiment": Experiment(runs, baseline, self._whole_dataset(), published)._asdict()}
+        name = self.config.table.name or ""
+        return {"experiment": Experiment(runs, baseline, self._whole_dataset(), published, name)._asdict()}
 
     def _whole_dataset(self) -> str:
         """The name of the data set, if all scored videos are its own and have all their frames; otherwise empty."""

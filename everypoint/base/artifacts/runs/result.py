@@ -4,6 +4,8 @@ import os
 from pathlib import Path
 from typing import Self
 
+SCORES_FILE = "report/scores.json"  # what the report tells the closing summary: its lines of scores, and its figures
+
 
 class Result(str):
     """A result's path with its parts as attributes, so that it can also serve as the wildcards of its job."""

@@ -226,16 +226,22 @@ def _some(names: list[str]) -> str:
 
 
 def places(status: Status) -> list[str]:
-    """Where the results are, as far as they exist."""
+    """Where the results are, as far as they exist, and the report's main scores."""
+    from everypoint.base.artifacts.runs.result import SCORES_FILE
+    from everypoint.data.video.cache import recall
+
+    scores = recall(Path(status.results, SCORES_FILE), dict[str, list[str]]) or {}
     results, videos = Path(status.results), dict.fromkeys([*status.videos, *status.busy()])  # and shots
     folders = [(results / video, preset) for video in videos for preset in status.presets]
     found = {
         "report": [results / "report.html"],
         "table": list(map(Path, status.tables)),
+        "figures": [results / name for name in scores.get("figures", ())],
         "tracks": [folder / "tracks" / preset / "tracks.csv" for folder, preset in folders],
         "objects": [results / video / "objects" / "objects.csv" for video in videos],
         "measures": [folder / "measure" / preset / "measures.csv" for folder, preset in folders],
         "overlay": [folder / "overlay" / preset / "overlay.mp4" for folder, preset in folders],
     }
     there = {name: [path for path in paths if path.exists()] for name, paths in found.items()}
-    return [f"  {name:<8} {some(paths)}" for name, paths in there.items() if paths]
+    lines = [f"{name:<8} {some(paths)}" for name, paths in there.items() if paths]
+    return [f"  {line}" for line in lines + ([] if status.untracked else scores.get("lines", []))]

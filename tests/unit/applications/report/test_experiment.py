@@ -2,6 +2,7 @@
 
 import csv
 import io
+import json
 import shutil
 import subprocess
 from xml.etree import ElementTree
@@ -146,7 +147,7 @@ def test_the_headline_and_the_summary_have_the_tables_mean_over_seeds(tmp_path):
     page = (tmp_path / "report.html").read_text("utf-8")
     assert "<strong>63.0 %</strong>" in page
     assert "<strong>2</strong><span>presets" in page
-    assert (tmp_path / "report/scores.txt").read_text("ascii").splitlines()[2].split()[:4] == [
+    assert json.loads((tmp_path / "report/scores.json").read_bytes())["lines"][2].split()[:4] == [
         "a_b",
         "63.0",
         "+-",
