@@ -192,6 +192,8 @@ report:
 
 # The table of an experiment (docs/experiments.md).
 table:
+  # The folder in `report/experiments` for the table and figures. Null: a new one per experiment.
+  name: null
   # The method that the others are compared with. null: the first.
   baseline: null
   # Figures of papers, with source and protocol. They are shown only if the run has that protocol.

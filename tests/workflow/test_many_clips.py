@@ -110,7 +110,9 @@ def test_a_run_without_shards_opens_as_the_same_data_set(per_video, preset):
     plain, sharded = (everypoint.open_dataset(of, preset, frames=True).select(["scene", "masked"]) for of in folders)
     columns = ["name", "source", "frames", "points", "confidence", "moving", "average_jaccard"]
     assert plain.table.select(columns).equals(sharded.table.select(columns))
-    np.testing.assert_equal(*({key: np.array(of) for key, of in d.collate(list(d)).items()} for d in (plain, sharded)))
+    np.testing.assert_equal(
+        *({key: np.asarray(of) for key, of in d.collate(list(d)).items()} for d in (plain, sharded))
+    )
 
 
 def test_tracks_outlive_their_deleted_frames_and_queries(per_video):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import math
 import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
@@ -106,9 +107,10 @@ def _curves(
     if not panels:
         return
     columns = min(3, len(panels))
-    rows, legend = -(-len(panels) // columns), {}
+    rows = math.ceil(len(panels) / columns)
+    legend: dict[str, Any] = {}
     methods = {line.name for lines in panels.values() for line in lines}
-    height = HEIGHT_INCHES * rows + BAR_INCHES * -(-len(methods) // 2)
+    height = HEIGHT_INCHES * rows + BAR_INCHES * math.ceil(len(methods) / 2)
     figure = Figure((WIDTH_INCHES * min(2, columns), height))
     for number, (title, lines) in enumerate(panels.items(), 1):
         axes = figure.add_subplot(rows, columns, number, title=_printable(title), xlabel=x_label, ylabel=y_label)
@@ -118,7 +120,7 @@ def _curves(
         if powers_of_two:
             axes.set_xscale("log", base=2)
             axes.xaxis.set_major_formatter("{x:g}")
-    figure.legend(legend.values(), legend.keys(), loc="outside upper center", ncols=2)
+    figure.legend(list(legend.values()), list(legend), loc="outside upper center", ncols=2)
     yield name, figure
 
 
