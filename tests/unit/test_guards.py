@@ -17,6 +17,7 @@ from tests.shared import ROOT
 
 # Files that may write without everypoint.base.artifacts: (file, finding) -> reason.
 ALLOWED_WRITES = {
+    ("everypoint/base/host/worker.py", "os.fdopen writes to a final name"): "it is the pipe to the parent process",
     ("everypoint/data/points/python_tables.py", "?.to_csv writes to a final name"): "without a path, it returns text",
     ("everypoint/data/assets/download.py", "open writes to a final name"): "its caller passes a temporary file",
     (

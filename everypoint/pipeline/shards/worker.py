@@ -1,26 +1,20 @@
-"""The program that decodes and tracks the clips of a job; see :mod:`everypoint.pipeline.shards.supervisor`."""
+"""Decodes and tracks the clips of a job in a child process; see :mod:`everypoint.pipeline.shards.supervisor`."""
 
 from __future__ import annotations
 
 import everypoint.pipeline.jobs.startup  # noqa: F401
 
 # isort: split
-import faulthandler
+import contextlib
 import gc
-import json
 import logging
-import os
-import queue
-import shutil
-import signal
-import sys
-import threading
 import time
 from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
 from everypoint.base.artifacts.runs import notes
+from everypoint.base.host.worker import Notify
 from everypoint.base.networks.reuse import keeping_networks
 from everypoint.config.extensions.failures import plugin_failure
 from everypoint.errors import EverypointError, InputError, ResourceError, TrainingError, shown
@@ -30,28 +24,7 @@ from everypoint.pipeline.plan.shards.orders import decoded, encoded
 from everypoint.pipeline.plan.shards.tasks import Task
 from everypoint.pipeline.shards.tracking import ClipRunner
 
-TaskPair = tuple[Task, Task | None]  # with the upcoming one
-
-logger = logging.getLogger("everypoint.pipeline.shards.worker")
-
-
-class Channel(logging.Handler):
-    """The pipe to the supervisor, which also takes this process's log. What libraries print goes to stderr."""
-
-    def __init__(self) -> None:
-        super().__init__(logging.WARNING)
-        self._pipe, self._sending = os.dup(1), threading.Lock()
-        os.dup2(2, 1)
-
-    def send(self, **message: Any) -> None:
-        """Send one message."""
-        data = json.dumps(message).encode() + b"\n"
-        with self._sending:
-            while data:
-                data = data[os.write(self._pipe, data) :]
-
-    def emit(self, record: logging.LogRecord) -> None:
-        self.send(log=self.format(record), level=record.levelno)
+logger = logging.getLogger(__name__)
 
 
 class Prefetcher:
@@ -79,16 +52,16 @@ class Prefetcher:
 
 
 def outcome(
-    runner: ClipRunner, prefetcher: Prefetcher, task: Task, upcoming: Task | None, channel: Channel
+    runner: ClipRunner, prefetcher: Prefetcher, task: Task, upcoming: Task | None, notify: Notify
 ) -> dict[str, Any]:
-    """The columns of one clip. Errors that are not about this clip pass through."""
+    """The columns of one clip. ``notify`` is called once it is decoded. Errors of all clips pass through."""
     started, is_opened = time.monotonic(), False
     with notes.warnings() as warnings:
         try:
             opened, decoder_warnings = prefetcher.take(task)
             warnings += decoder_warnings
             is_opened = True
-            channel.send(opened=True)
+            notify(None)
             prefetcher.start(upcoming)
             row = {"status": DONE} | runner.track(opened)
         except (InputError, TrainingError) as error:
@@ -107,49 +80,26 @@ def outcome(
     return row | {"seconds": time.monotonic() - started, "warnings": noticed or None}
 
 
-def _read_tasks(tasks: queue.SimpleQueue[TaskPair], scratch: Path) -> None:
-    """Pass on the tasks. The input ends when the supervisor is killed, and then so does this process."""
-    for line in sys.stdin.buffer:
-        task, upcoming = json.loads(line)
-        tasks.put((decoded(task), upcoming and decoded(upcoming)))
-    shutil.rmtree(scratch, ignore_errors=True)
-    os._exit(1)
+class ClipWorker:
+    """Tracks one clip per call, and keeps its networks loaded. ``settings`` are those of :class:`ClipRunner`."""
 
+    def __init__(self, notify: Notify, scratch: str, **settings: Any) -> None:
+        self._notify = notify
+        self._lifetime = contextlib.ExitStack()
+        self._lifetime.enter_context(keeping_networks())
+        self._runner = ClipRunner(scratch=Path(scratch), **settings)
+        self._prefetcher = Prefetcher(self._runner)
+        self._is_first = True
 
-def serve(channel: Channel, settings: dict[str, Any]) -> None:
-    """Track every task that arrives."""
-    scratch, tasks = Path(settings.pop("scratch")), queue.SimpleQueue[TaskPair]()
-    threading.Thread(target=_read_tasks, args=(tasks, scratch), daemon=True).start()
-    runner = ClipRunner(scratch=scratch, **settings)
-    prefetcher = Prefetcher(runner)
-    channel.send(ready=True)
-    is_first = True
-    while True:
-        channel.send(row=outcome(runner, prefetcher, *tasks.get(), channel))
+    def ready(self) -> None:
+        """Do nothing, so that the caller can tell a failed start from a clip's crash."""
+
+    def track(self, task: list[Any], upcoming: list[Any] | None) -> dict[str, Any]:
+        """The :func:`outcome` of an encoded task."""
+        next_task = decoded(upcoming) if upcoming else None
+        row = outcome(self._runner, self._prefetcher, decoded(task), next_task, self._notify)
         gc.collect()  # trackers have reference cycles, which hold a clip's frames and flows
-        if is_first:
+        if self._is_first:
             gc.freeze()  # later collections skip the libraries and networks
-            is_first = False
-
-
-def main() -> None:
-    """Serve the supervisor, which ends this process."""
-    faulthandler.enable()
-    signal.signal(signal.SIGINT, signal.SIG_DFL)
-    channel = Channel()
-    logging.basicConfig(handlers=[channel], format="%(message)s", level=logging.WARNING, force=True)
-    logging.captureWarnings(True)
-    try:
-        with keeping_networks():
-            serve(channel, json.loads(sys.stdin.buffer.readline()))
-    except EverypointError as error:
-        channel.send(error=type(error).__name__, text=str(error))
-    except KeyboardInterrupt:  # a fit has caught the signal
-        signal.raise_signal(signal.SIGINT)
-    except Exception:
-        logger.exception("a bug in everypoint, please report it with this log")
-    os._exit(1)  # Python's own exit would wait for the lock of stdin, which the other thread holds
-
-
-if __name__ == "__main__":
-    main()
+            self._is_first = False
+        return row

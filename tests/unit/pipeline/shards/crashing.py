@@ -12,7 +12,7 @@ def open_footage(entry, *rest, real=tracking.open_footage):
     return real(entry, *rest)
 
 
-if __name__ == "__main__":
+def start(*arguments, **settings):
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     tracking.open_footage = open_footage
-    worker.main()
+    return worker.ClipWorker(*arguments, **settings)

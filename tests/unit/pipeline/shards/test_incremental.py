@@ -346,7 +346,7 @@ def test_the_report_is_bounded_and_keeps_text_as_text():
 
 @pytest.mark.slow
 def test_a_crash_of_the_decoder_is_a_row_and_a_killed_worker_is_tried_again(monkeypatch, tmp_path):
-    monkeypatch.setattr(supervisor, "WORKER", "tests.unit.pipeline.shards.crashing")
+    monkeypatch.setattr(supervisor, "WORKER", "tests.unit.pipeline.shards.crashing:start")
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     add_mp4(Path("videos"), "good", frames_of("two_planes", 3))
     write(SIGSEGV="", SIGKILL="")
