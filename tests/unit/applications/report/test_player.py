@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import io
 
 import numpy as np
 import pytest
@@ -104,6 +105,23 @@ def test_a_page_with_scores_opens_playing_all_presets_beside_the_depth_and_the_p
         expect(page.locator("[data-preset] output")).to_have_text(["quick", "model"])
         expect(page.locator(".transport button")).to_have_attribute("aria-label", "Pause")
         expect(page.locator(".tiles")).to_contain_text("rendered scene")
+
+
+@pytest.mark.slow
+def test_the_selected_tab_of_the_depth_is_the_bright_one_in_both_colour_schemes(tmp_path):
+    frames, tracks = player_files(tmp_path)
+    atomic.save_npy(tmp_path / "depth.npy", np.zeros((6, 12, 16), np.uint8))
+    models = {name: PresetReport(metrics(0.8), tracks=tracks, depth=tmp_path / "depth.npy") for name in ("a", "b")}
+    video = VideoReport("clip", meta(), models, frames=frames)
+    write_report(tmp_path / "report.html", tmp_path / "metrics.csv", [video], ReportOptions(), software_used({}))
+    with browser() as chromium:
+        for scheme in ("light", "dark"):
+            page = chromium.new_page(color_scheme=scheme)
+            page.goto((tmp_path / "report.html").as_uri())
+            tabs = [page.locator(".tabs").get_by_text(name, exact=True) for name in ("a", "b")]
+            tabs[1].click()
+            other, selected = (np.median(Image.open(io.BytesIO(tab.screenshot())).convert("L")) for tab in tabs)
+            assert selected > other + 128
 
 
 @pytest.mark.slow
