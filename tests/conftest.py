@@ -82,6 +82,7 @@ SKIPPED_FOR = {  # a part of the reason, and its summary
     "shared data": "checkpoints and older results that are too large for the repository",
     "not cached": "weights that are not cached",
     "CUDA": "a GPU",
+    "no browser": "Chromium, which `python -m tests.browser` installs",
     "": "other things, listed below",
 }
 

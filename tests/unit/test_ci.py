@@ -8,11 +8,15 @@ from fnmatch import filter as matching
 
 import pytest
 
+from tests import browser
 from tests.shared import ROOT
 from tests.suites import ALL, NEEDS, changed_paths, suites_for
 
 pytestmark = pytest.mark.skipif(not all(map(shutil.which, ("git", "bash", "timeout"))), reason="needs CI's programs")
-MAKE = '#!/bin/sh\necho "$* |$PYTEST_ADDOPTS" >> calls\n[ "$1" != "$FAILING" ] || exit 2\n'
+MAKE = """#!/bin/sh
+echo "$* |$PYTEST_ADDOPTS browser=$EVERYPOINT_REQUIRE_BROWSER" >> calls
+[ "$1" != "$FAILING" ] || exit 2
+"""
 PYTHON = '#!/bin/sh\n[ "$2" != tests.suites ] || echo "$SUITES"\n[ "$2" != "$FAILING" ]\n'
 ALWAYS = ["venv", "check", "test", "test-all ONLY=slow"]
 
@@ -101,3 +105,17 @@ def test_a_failing_step_fails_the_run(tmp_path, goal, tries):
 def test_a_machine_without_wine_or_slurm_passes(tmp_path, module, goal):
     done, goals, _ = ci(tmp_path, ALL, failing=module)
     assert (done.returncode, len(goals), goal in goals) == (0, 6, False)
+
+
+@pytest.mark.parametrize(("failing", "required"), [("", "1"), ("tests.browser", "")])
+def test_the_tests_require_a_browser_unless_none_can_be_installed(tmp_path, failing, required):
+    done, _, options = ci(tmp_path, ALL, failing=failing)
+    assert done.returncode == 0
+    assert [given.rpartition("browser=")[2] for given in options[2:4]] == [required] * 2
+
+
+def test_a_required_browser_is_not_skipped(monkeypatch):
+    monkeypatch.setenv("PATH", "")
+    monkeypatch.setenv(browser.REQUIRED, "1")
+    with pytest.raises(pytest.fail.Exception, match="no browser"), browser.browser():
+        pass
