@@ -127,7 +127,8 @@ class Tracks:
         t = (distance + len(self.xy) * ~arrays["visible"]).argmin(0)
         queries = np.column_stack([t, arrays["xy"][t, np.arange(len(t))]]).astype(np.float32)
 
-        meta = self.meta | {"start": int(self.source_frames[first])}
+        # The hash of a folder of images or of a listed range covers only the frames in use, so it no longer fits.
+        meta = self.meta | {"start": int(self.source_frames[first]), "source_hash": ""}
         meta["cuts"] = [cut - first for cut in meta.get("cuts", ()) if first < cut <= last]
         if times := meta.get("times"):
             meta["times"] = [time - times[first] for time in times[first : last + 1]]

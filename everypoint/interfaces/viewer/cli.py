@@ -90,13 +90,9 @@ def _application(videos: Sequence[Video], token: str, ticket: str, gigabytes: fl
 
 
 def _end(*_: object) -> None:
-    """End at once with all child processes, whatever is being computed or answered. Nothing is lost."""
-    import multiprocessing
-
+    """End at once, whatever is being computed or answered. Nothing is lost, and the exact tracker ends by itself."""
     try:
-        for child in multiprocessing.active_children():
-            child.kill()
         for folder in _temporary:
             folder.cleanup()
-    finally:  # also while another thread is starting the exact tracker, which ends by itself then
+    finally:
         os._exit(0)

@@ -66,6 +66,7 @@ def exchange(asked: Asked) -> Any:
     commands: dict[str, Callable[[], Any]] = {"undo": document.undo, "redo": document.redo, "save": video.save}
     saved = commands[sent.command]() if sent.command else None
     state = document.state(sent.since) | {"saved": saved, "unseen": video.work.points.unseen}
+    state |= {"cuts": video.tracks.cuts}
     return state | {"objects": video.objects.state(), "paint": video.paint.state(), "tasks": video.tasks.state()}
 
 

@@ -106,12 +106,12 @@ class Kept:
         self.write(lambda: atomic.write_json(self.folder / PAGE, state))
         return self._limit > 0
 
-    def load(self, board: Board) -> None:
-        """Put the kept tracks on the board if tracks are still made in the same way."""
-        if not self._limit or not self._tracks.is_file():
+    def load(self, board: Board, objects_key: str = "") -> None:
+        """Put the kept tracks on the board if tracks are still made in the same way, and with the same objects."""
+        if not self._limit or not self._tracks_file(objects_key).is_file():
             return
         try:
-            data = atomic.load_npz(self._tracks)
+            data = atomic.load_npz(self._tracks_file(objects_key))
             is_same_tracker = str(data["made"]) == self._tracker_cache_key()
             if not is_same_tracker or data["rank"].shape[0] != board.frames:
                 return
@@ -121,7 +121,7 @@ class Kept:
         except (ArtifactError, KeyError) as error:
             logger.warning("%s", error)
 
-    def keep_tracks(self, board: Board) -> None:
+    def keep_tracks(self, board: Board, objects_key: str = "") -> None:
         """Keep the exact tracks, as far as they are known."""
         with board.changed:
             if not (found := board.final()):
@@ -129,7 +129,10 @@ class Kept:
             arrays = fields_of(concatenate_tracks(one.rows for one in found.values()))
             arrays |= {"rank": np.hstack([one.rank for one in found.values()]), "keys": np.array(list(found))}
         made = np.array(self._tracker_cache_key())
-        self.write(lambda: atomic.save_npz(self._tracks, compressed=False, **arrays, made=made))
+        self.write(lambda: atomic.save_npz(self._tracks_file(objects_key), compressed=False, **arrays, made=made))
+
+    def _tracks_file(self, objects_key: str) -> Path:
+        return self._tracks.with_stem(f"{self._tracks.stem}-{objects_key}") if objects_key else self._tracks
 
     def _tracker_cache_key(self) -> str:
         """The version, the options and the inputs of the exact tracker, on which cached tracks depend."""

@@ -238,9 +238,9 @@ class Opened:
             objects=self.objects,
         )
 
-    def track(self, marked: Sequence[Marked], *, final: bool = True) -> Tracks:
-        """See :meth:`PointTracks.track`."""
-        return self.tracks.track(marked, final=final)
+    def track(self, marked: Sequence[Marked]) -> Tracks:
+        """The final tracks of points in all frames."""
+        return self.tracks.track(marked, range(self.meta.frames))
 
     def known_objects(self, *, wait: bool = True) -> Objects | None:
         """See :meth:`ObjectTool.known`."""

@@ -5,10 +5,33 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+import numpy as np
+
 from everypoint.data.points.queries_csv import Place
 from everypoint.interfaces.viewer.document.items import Marked
 from everypoint.interfaces.viewer.opened import Opened
+from everypoint.interfaces.viewer.sent import SentStudy
 from everypoint.interfaces.viewer.videos import DEFAULT_PRESET
+
+
+def shown_as_python(video: Opened, sent: SentStudy) -> str:
+    """Python code that gives the tracks on a page. Those that another preset has made in a run are loaded."""
+    frames = sent.frames(video.meta.frames)
+    trimming = f".between({frames[0]}, {frames[-1]})" if len(frames) < video.meta.frames else ""
+    tracked, stored = [], dict[str, list[str]]()
+    for point in sent.points:
+        if point.source and point.source[0] != (point.model or video.video.preset):
+            stored.setdefault(point.source[0], []).append(point.source[1])
+        else:
+            tracked.append(point.marked())
+    code = python_text(video, tracked) if tracked or not stored else "import everypoint\n"
+    if trimming and (tracked or not stored):
+        code += f"tracks = tracks{trimming}  # the in and out points\n"
+    for preset, ids in stored.items():
+        columns = np.flatnonzero(np.isin(video.run.tracks(preset).query_ids, ids)).tolist()
+        loading = f"everypoint.load_tracks({str(video.run.presets[preset])!r}).select({columns}){trimming}"
+        code += f"\n{'unedited' if tracked else 'tracks'} = {loading}\n"
+    return code
 
 
 def python_text(video: Opened, marked: Sequence[Marked]) -> str:
@@ -82,4 +105,5 @@ def _segmenting(video: Opened) -> str:
 
 
 def _triple(place: Place) -> str:
-    return f"({place.t}, {round(place.x, 3)}, {round(place.y, 3)})".replace("nan", "np.nan")
+    """A place with all digits of float32, since a rounded query can give another track."""
+    return f"({place.t}, {np.float32(place.x)!s}, {np.float32(place.y)!s})".replace("nan", "np.nan")

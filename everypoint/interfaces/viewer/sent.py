@@ -6,7 +6,7 @@ import sys
 from typing import Annotated, Any
 
 import numpy as np
-from pydantic import AfterValidator, BaseModel, Field, TypeAdapter
+from pydantic import BaseModel, Field, TypeAdapter
 
 from everypoint.applications.report.player import packed, track_data
 from everypoint.base.artifacts.stored_tracks import Tracks
@@ -16,12 +16,21 @@ from everypoint.interfaces.viewer.document.files import checked_measure
 from everypoint.interfaces.viewer.document.items import SentPoint
 from everypoint.interfaces.viewer.opened import Opened
 from everypoint.interfaces.viewer.tracking.board import Piece
-from everypoint.interfaces.viewer.tracking.followed import Asked, News
+from everypoint.interfaces.viewer.tracking.followed import News
 
 WAIT = 10.0  # s until an answer without news
 
-SentPoints = list[Annotated[SentPoint, AfterValidator(SentPoint.marked)]]  # gives a list of Marked
-POINTS = TypeAdapter(SentPoints)
+
+class SentRange(BaseModel):
+    """The in and out points."""
+
+    first: Annotated[int, Field(ge=0)] = 0
+    last: Annotated[int, Field(ge=0)] = sys.maxsize
+
+    def frames(self, count: int) -> range:
+        """The frames between them in a video of so many frames; at least one."""
+        last = min(self.last, count - 1)
+        return range(min(self.first, last), last + 1)
 
 
 class SentCurve(BaseModel):
@@ -35,11 +44,11 @@ class SentPlane(BaseModel):
     """The points on a surface, and its corners in one frame."""
 
     ids: list[str]
-    frame: int
+    frame: Annotated[int, Field(ge=0)]
     corners: list[tuple[float, float]] | None
 
 
-class SentStudy(BaseModel):
+class SentStudy(SentRange):
     """Tracks, and what is measured of them."""
 
     points: list[SentPoint] = []
@@ -53,10 +62,11 @@ class SentStudy(BaseModel):
 
 
 class SentExport(SentStudy):
-    """Which tracks to export, and how: those of a preset or, without one, those of the points or of one group."""
+    """Which tracks to export, and how: the points, or one group of them, and with a ``preset`` all of its panel."""
 
     kind: Annotated[str, Field(pattern=f"^({'|'.join(FORMATS | DERIVED)})$")]
     preset: str | None
+    replaced: list[str] = []  # the ids of the preset's tracks that have been corrected or removed
     group: str = ""
     project: str = ""  # of DeepLabCut
 
@@ -70,30 +80,25 @@ class SentAsked(SentPoint):
     have: Annotated[int, Field(ge=0)] = 0
 
 
-class SentFollow(BaseModel):
+class SentFollow(SentRange):
     """What the page shows: points, the frame on screen, and the in and out points."""
 
     t: Annotated[int, Field(ge=0)]
-    first: Annotated[int, Field(ge=0)] = 0
-    last: Annotated[int, Field(ge=0)] = sys.maxsize
     points: list[SentAsked]
 
 
 def news_data(video: Opened, asked: SentFollow) -> dict[str, Any]:
     """What is new of the points that the page asks for, as soon as there is anything."""
-    frames = range(min(asked.first, video.meta.frames), min(asked.last + 1, video.meta.frames))
     fresh = [point for point in asked.points if point.model and not point.have]  # a model answers once, for all frames
     answered = video.tracks.by_models([point.marked() for point in fresh])
     answers = {(fresh[n].id, fresh[n].model): rows for n, rows in answered.items()}  # a point may ask several
-    points = [Asked(point.marked().places, point.have) for point in asked.points if not point.model]
-    followed = iter(
-        video.tracks.followed.news(points, min(asked.t, video.meta.frames - 1), frames, 0 if fresh else WAIT)
-    )
+    exact = [(point.marked(), point.have) for point in asked.points if not point.model]
+    look, within = min(asked.t, video.meta.frames - 1), asked.frames(video.meta.frames)
+    followed = iter(video.tracks.news(exact, look, within, 0 if fresh else WAIT))
     found = [
         _of_model(answers.get((point.id, point.model))) if point.model else next(followed) for point in asked.points
     ]
     new = [(point, news) for point, news in zip(asked.points, found, strict=True) if news.pieces or news.final]
-    new = _held(video, new) if len(frames) == video.meta.frames else new
     queries = np.array([(of.t, of.x, of.y) for point, _ in new for of in point.places[:1]], np.float32).reshape(-1, 3)
     return {
         "points": [
@@ -108,21 +113,9 @@ def news_data(video: Opened, asked: SentFollow) -> dict[str, Any]:
             | ({"model": point.model} if point.model else {})
             for (point, news), truth in zip(new, video.run.annotated(queries), strict=True)
         ],
-        "left": video.tracks.followed.left,
         "error": video.tracks.followed.error or None,
         "done": all(news.final for news in found),
     }
-
-
-def _held(video: Opened, new: list[tuple[Any, News]]) -> list[tuple[Any, News]]:
-    """The same news. Tracks that have just become final come whole, as their objects hold them."""
-    ended = [n for n, (point, news) in enumerate(new) if news.final and news.pieces and not point.model]
-    if not ended or not video.known_objects(wait=False):
-        return new
-    marked = [new[n][0].marked() for n in ended]
-    rows = video.tracks.held(marked, video.tracks.followed.known([point.places for point in marked]))
-    pieces = {n: [Piece(0, rows.columns(slice(k, k + 1)), True)] for k, n in enumerate(ended)}
-    return [(point, news._replace(pieces=pieces.get(n, news.pieces))) for n, (point, news) in enumerate(new)]
 
 
 def _of_model(rows: TracksWithError | None) -> News:

@@ -41,9 +41,8 @@ from everypoint.errors import EverypointError, InputError
 from everypoint.interfaces.viewer.beside import carried_data, opened_data
 from everypoint.interfaces.viewer.editing import ROUTES, Asked
 from everypoint.interfaces.viewer.opened import Opened
-from everypoint.interfaces.viewer.python_code import python_text
+from everypoint.interfaces.viewer.python_code import shown_as_python
 from everypoint.interfaces.viewer.sent import (
-    POINTS,
     TEMPLATES,
     SentExport,
     SentFollow,
@@ -273,8 +272,8 @@ class Pages:
 
     async def python(self, request: Request) -> Response:
         """The Python code that gives the same tracks."""
-        video, points = self._video(request), POINTS.validate_json(await request.body())
-        return PlainTextResponse(await run_in_threadpool(python_text, video, points))
+        video, sent = self._video(request), SentStudy.model_validate_json(await request.body())
+        return PlainTextResponse(await run_in_threadpool(shown_as_python, video, sent))
 
     async def export(self, request: Request) -> Response:
         """A file for another program."""

@@ -13,6 +13,7 @@ from everypoint.base.artifacts.folder import MANIFEST
 from everypoint.base.artifacts.stored_tracks import Tracks
 from everypoint.config.applications.exports import DERIVED, FORMATS, LABELS
 from everypoint.errors import InputError, require
+from everypoint.interfaces.viewer.document.items import SentPoint
 from everypoint.interfaces.viewer.opened import Opened
 from everypoint.interfaces.viewer.sent import SentExport
 from everypoint.interfaces.viewer.tasks import report
@@ -34,26 +35,46 @@ def exported(tracks: Tracks, name: str, kind: str) -> tuple[str, BinaryIO]:
 
 
 def taken(video: Opened, sent: SentExport) -> tuple[str, BinaryIO] | str:
-    """The same of any export that the page asks for; a sentence for labels, which go into their project."""
+    """The same of any export that the page asks for; a sentence for labels, which go into their project.
+
+    It has the frames between the in and out points, and waits until their tracks are final.
+    """
     from everypoint.applications.exports.derived import write_derived
 
-    _ = video.footage, video.known_objects()  # files wait for cuts, bars and masks
     known = DERIVED.get(sent.kind)
     plane = sent.plane if known and "corners" in known.options else None
-    tracks = video.run.tracks(sent.preset) if sent.preset else shown_tracks(video, sent, plane.ids if plane else None)
+    frames = sent.frames(video.meta.frames)
+    if plane:  # which needs its reference frame
+        frames = range(min(frames.start, plane.frame), max(frames.stop, plane.frame + 1))
+        points = [point for point in sent.points if point.id in plane.ids]
+    else:
+        points = _in_panel(video, sent, sent.preset) if sent.preset else sent.points
+    tracks, name = shown_tracks(video, points, final_in=frames), video.video.name
     tracks = tracks.group(sent.group) if sent.group else tracks
+    if len(frames) < video.meta.frames:
+        tracks = tracks.between(frames[0], frames[-1])
+        name += f"-{tracks.source_frames[0]}-{tracks.source_frames[-1]}"
     if known is None:
-        return exported(tracks, video.video.name, sent.kind)
+        return exported(tracks, name, sent.kind)
     measure, ids = sent.checked(), set(tracks.query_ids)
     measure |= {key: list(filter(ids.issuperset, measure.get(key, ()))) for key in ("distances", "angles")}
     options: dict[str, Any] = {"measure": measure, "video": video.video.entry.path if video.video.entry else ""}
-    options |= plane.model_dump(exclude={"ids"}) if plane else {}
+    options |= {"corners": plane.corners, "frame": plane.frame - frames.start} if plane else {}
     if sent.kind == LABELS:
         return f"{write_derived(tracks, sent.project, LABELS, **options)} in {sent.project}"
     with tempfile.TemporaryDirectory() as folder:
-        out = Path(folder) / f"{video.video.name}-{sent.kind}{known.suffix}"
+        out = Path(folder) / f"{name}-{sent.kind}{known.suffix}"
         write_derived(tracks, out, sent.kind, **options)
         return _opened(out)
+
+
+def _in_panel(video: Opened, sent: SentExport, preset: str) -> list[SentPoint]:
+    """The run's tracks of a preset in their order, with the user's corrections, removals and further points."""
+    ids = list(map(str, video.run.tracks(preset).query_ids))
+    stored, gone = set(ids), {*sent.replaced, *(point.source[1] for point in sent.points if point.source)}
+    points = {name: SentPoint.model_construct(id=name, places=[], source=(preset, name)) for name in ids}
+    own = {point.id: point for point in sent.points if not point.source or point.source[1] in stored}
+    return [point for name, point in (points | own).items() if name in own or name not in gone]
 
 
 def stmaps(video: Opened, frame: int, model: str = "") -> tuple[str, BinaryIO]:

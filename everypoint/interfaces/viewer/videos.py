@@ -6,6 +6,7 @@ import logging
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from typing import Any
 
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.paths import natural_key, shown
@@ -30,6 +31,28 @@ class Video:
     frames: FramesOptions = field(default_factory=FramesOptions)  # which are shown, if there are no results
     cache: tuple[Path, float] | None = None  # the folder in which flows are kept, and their bytes at most
     preset: str = DEFAULT_PRESET  # gives the final tracks of clicks, outside of a motion model's panel
+
+    def to_json(self) -> dict[str, Any]:
+        """The video as plain JSON values."""
+        return vars(self) | {
+            "results": self.results and str(self.results),
+            "entry": self.entry and self.entry.to_json(),
+            "frames": self.frames.model_dump(mode="json", exclude_unset=True),
+            "cache": self.cache and (str(self.cache[0]), self.cache[1]),
+        }
+
+    @classmethod
+    def from_json(cls, values: dict[str, Any]) -> Video:
+        """The reverse of :meth:`to_json`."""
+        results, entry, cache = values["results"], values["entry"], values["cache"]
+        return cls(
+            values["name"],
+            results and Path(results),
+            entry and Entry.from_json(entry),
+            FramesOptions.model_validate(values["frames"]),
+            cache and (Path(cache[0]), cache[1]),
+            values["preset"],
+        )
 
 
 def find_videos(path: Path, frames: FramesOptions | None = None) -> list[Video]:

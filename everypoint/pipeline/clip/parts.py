@@ -18,7 +18,7 @@ class WindowedAnswer:
 
     def __init__(self, tracker: ClipTracker, request: Request) -> None:
         self._tracker, self._growing = tracker, tracker.grow(request.queries, request.corrections)
-        self.distance, self.windows_left = self._growing.distance, self._growing.windows_left
+        self.distance = self._growing.distance
 
     def extend(self, look: int, within: range) -> list[Piece]:
         """Track the next step, and return what is new."""
@@ -35,10 +35,6 @@ class WholeAnswer:
     def distance(self, look: int, within: range) -> int | None:
         """0, or None once the tracks are final."""
         return None if self._is_done else 0
-
-    def windows_left(self, within: range) -> int:
-        """The whole video counts as one step."""
-        return int(not self._is_done)
 
     def extend(self, look: int, within: range) -> list[Piece]:
         """Compute the final tracks."""

@@ -3,7 +3,7 @@
 import { following, stretches } from "./doubt.js";
 import { Exports, query } from "./exports.js";
 import { Frames, placeOf } from "./player.js";
-import { templatesOf, tracked } from "./points.js";
+import { templatesOf } from "./points.js";
 import { get, post, send } from "./server.js";
 
 const ALONG = 8; // points along the longer side of a box
@@ -12,7 +12,8 @@ const $ = (id) => document.getElementById(id);
 
 export class Actions {
   constructor(app, choice) {
-    Object.assign(this, { app, choice, export: new Exports(app, this.ask).run });
+    const exports = new Exports(app, this.ask);
+    Object.assign(this, { app, choice, exports, export: exports.run });
   }
 
   // ------------------------------------------------------------------------------------------------- pointer
@@ -33,6 +34,20 @@ export class Actions {
     else if (objects.on) objects.mark({ x, y, inside: !outside && !objects.excluding });
     else if (this.app.tool === "point") this.add([{ places: [this.place(x, y)] }]);
   };
+
+  // Wait for a click on the picture: [x, y]; "skip"; or null after Escape.
+  clicked(text, more = {}) {
+    const { app } = this;
+    app.asked?.done(null);
+    return new Promise((resolve) => {
+      const done = (xy) => {
+        app.asked = null;
+        app.draw();
+        resolve(xy);
+      };
+      Object.assign(app, { marked: new Set(), asked: { text: `${text} Esc ends.`, done, ...more } }).update();
+    });
+  }
 
   // Track a grid of points between two corners, or mark the object there.
   grid = ([x0, y0], [x1, y1]) => {
@@ -106,29 +121,27 @@ export class Actions {
   // ----------------------------------------------------------------------------------------- buttons and keys
 
   // The chosen point is hidden from this frame on, or in this frame alone, or visible again.
-  hide = (alone = false) => {
+  hide = async (alone = false) => {
     const { app } = this;
     const found = app.marked.size === 1 ? app.find([...app.marked][0]) : null;
     if (!found) return;
     const [x, y, visible] = placeOf(found.tracks, found.n, app.t);
     const places = app.points.list.find((point) => point.id === found.id)?.places ?? [{ t: found.tracks.queries[found.n][0] }];
-    if (Number.isNaN(x)) return;
-    if (visible && places[0].t === app.t) {
-      app.say("This is the query frame of the track. Go to another frame, or remove the point.", true);
-      return;
-    }
-    if (places.some((place) => place.t === app.t && place.visible === false)) {
-      this.correct(found, null); // take the mark back
-      return;
-    }
-    const [height, width] = app.about.size;
-    if (!visible && !(x >= 0 && x <= width && y >= 0 && y <= height)) {
-      app.say("The point is outside the frame here. Drag it to its position, or go to another frame.", true);
-      return;
-    }
     const hidden = { t: app.t, x: alone ? x : null, y: alone ? y : null, visible: false }; // see docs/conventions.md
-    this.correct(found, visible ? hidden : this.place(x, y));
+    if (visible && places[0].t === app.t) app.say("This is the query frame of the track. Go to another frame, or remove the point.", true);
+    else if (app.isMarkedOccluded(found.id)) this.correct(found, null); // take the mark back
+    else if (visible) this.correct(found, hidden);
+    else if (app.camera.contains(x, y)) this.correct(found, this.place(x, y));
+    else await this.placeByClick(found.id);
   };
+
+  // Put a point where the next click is, however far outside the frame its track lies.
+  async placeByClick(id) {
+    const { app } = this;
+    const xy = await this.clicked(`Click where ${app.name(id)} is.`);
+    const found = app.find(id); // it may have been edited meanwhile
+    if (found && xy) this.correct(found, this.place(...xy));
+  }
 
   // Go to where a correction helps most, among the user's points and the chosen tracks.
   doubt = () => {
@@ -245,7 +258,8 @@ export class Actions {
   };
 
   python = async () => {
-    const text = await (await post(this.app.address("/python"), tracked(this.app.points.list, this.app.points.model))).text();
+    const { app } = this;
+    const text = await (await app.document.during(() => post(app.address("/python"), app.study.sent([])))).text();
     const dialog = $("python-dialog");
     dialog.querySelector("pre").textContent = text;
     if (await this.ask(dialog) === "copy") {

@@ -57,11 +57,12 @@ export class Choice {
   place(found) {
     const { app } = this;
     const [x, y, visible] = placeOf(found.tracks, found.n, app.t);
-    const unknown = Number.isNaN(x);
-    $("hide").hidden = unknown;
-    $("alone").hidden = unknown || !visible;
-    if (unknown) return app.t < app.first || app.t > app.last ? "  not tracked outside the in and out points" : "  not tracked here yet";
-    $("hide").textContent = !visible ? "Visible here" : app.t < Math.min(...app.placed(found)) ? "Occluded up to here" : "Occluded from here on";
+    const outside = !app.camera.contains(x, y);
+    const occlude = app.t < Math.min(...app.placed(found)) ? "Occluded up to here" : "Occluded from here on";
+    $("hide").textContent = visible ? occlude : outside && !app.isMarkedOccluded(found.id) ? "Place here" : "Visible here";
+    $("hide").hidden = false;
+    $("alone").hidden = !visible;
+    if (Number.isNaN(x)) return app.t < app.first || app.t > app.last ? "  not tracked outside the in and out points" : "  not tracked here yet";
     return `  ${x.toFixed(1)}, ${y.toFixed(1)}  ${visible ? "visible" : "occluded"}${doubted(found.tracks, found.n, app.t) ? ", low confidence" : ""}${found.tracks === app.own ? app.by() : ""}`;
   }
 

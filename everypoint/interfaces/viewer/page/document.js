@@ -54,8 +54,14 @@ export class Document {
     }
     this.shown = now;
     this.state = { ...this.state, unsaved: true, undo: true, redo: false };
-    this.unsent += 1;
+    this.count(1);
     this.exchange({ changes, clicked }).catch(this.app.failed);
+  }
+
+  // Count edits that the server has not got yet.
+  count(more) {
+    this.unsent += more;
+    document.getElementById("rows").ariaBusy = String(this.unsent > 0);
   }
 
   // Let the parts show the items.
@@ -98,7 +104,7 @@ export class Document {
     clearTimeout(this.timer);
     const answer = this.queue.then(async () => {
       try {
-        const state = await this.send(sent).finally(() => { if (sent.changes) this.unsent -= 1; });
+        const state = await this.send(sent).finally(() => { if (sent.changes) this.count(-1); });
         this.hear(state);
         return state;
       } catch (error) {

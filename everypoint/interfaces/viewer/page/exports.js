@@ -1,5 +1,6 @@
 // The Export dialog: tracks, objects and paint as they are shown.
 
+import { tracked } from "./points.js";
 import { get, post } from "./server.js";
 
 const [LABELS, OF_A_SURFACE] = ["deeplabcut-labels", /corner-pin|transform|stabilise/]; // formats
@@ -20,7 +21,6 @@ export class Exports {
   constructor(app, ask) {
     Object.assign(this, { app, ask, last: {} }); // the format by tool
     $("format").addEventListener("change", () => this.offer());
-    $("which").addEventListener("change", app.draw);
   }
 
   // The tool that the chosen format belongs to.
@@ -71,8 +71,27 @@ export class Exports {
     if (tool === "object") return ["/objects/export", { format: kind, names: rows(app.objects).map(({ name }) => name) }];
     if (tool === "paint") return [`/paint/${kind}`, { layers: rows(app.paint).map(({ item }) => item) }];
     if (kind === "stmap") return [`/dense/${app.t}/stmaps${query(app.points.model)}`];
-    const chosen = { kind, preset: $("which").value || null, group: $("which").selectedOptions[0].group, project: $("project").value.trim() };
-    return ["/export", { ...app.study.sent(OF_A_SURFACE.test(kind) ? undefined : []), ...chosen }];
+    const preset = $("which").value || null;
+    const chosen = { kind, preset, group: $("which").selectedOptions[0].group, project: $("project").value.trim() };
+    return ["/export", { ...app.study.sent(OF_A_SURFACE.test(kind) ? undefined : []), ...preset && this.edits(preset), ...chosen }];
+  }
+
+  // How the panel of a preset differs from the run's tracks: by the user's points, and by those that are gone.
+  edits(preset) {
+    const { points } = this.app;
+    const sent = tracked(points.list, this.app.modelOf(preset));
+    return { points: points.list.map(({ id, made }, k) => ({ ...sent[k], ...made && { source: [preset, id] } })), replaced: [...points.replaced] };
+  }
+
+  // Tell which frames are exported, and whether that has to wait.
+  explain() {
+    const { app } = this;
+    const tracks = this.tool === "point" && $("format").value !== "stmap";
+    const whole = app.first === 0 && app.last === app.frames.count - 1;
+    const range = tracks ? `Frames ${app.number(app.first)} to ${app.number(app.last)}, between the in and out points.` : "All frames, also outside the in and out points.";
+    const waits = tracks && !app.follower.done && app.own.count > 0;
+    $("note").textContent = [!whole && range, waits && "Some frames are still a draft. The export waits until they are final."].filter(Boolean).join(" ");
+    $("note").hidden = !$("note").textContent;
   }
 
   run = async () => {

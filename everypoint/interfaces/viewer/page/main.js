@@ -42,8 +42,8 @@ const app = {
   study: null, // what is measured of them
   asked: null, // { text, done }: the next click is an answer, and makes no point
   follower: null, // asks for their tracks
-  left: null, // seconds until these are final
-  stuck: null, // why they will never be
+  stuck: null, // why these will never be final
+  cuts: [], // the first frames of new shots, as far as they are known
   owns: new Map(), // model of a panel -> these tracks
   own: null, // those of the panel that was clicked last
   waiting: [], // points without a track there
@@ -163,6 +163,7 @@ const app = {
       curves.tick();
       app.differences.tick();
       choice.draw();
+      actions.exports.explain();
       tools.draw();
       app.objects.draw();
       app.paint.draw();
@@ -217,6 +218,10 @@ const app = {
       app.followed = state.objects.followed;
       points.outdate();
     }
+    if (state.cuts.length !== app.cuts.length) { // tracks end there
+      app.cuts = state.cuts;
+      points.untracked = true;
+    }
     app.update();
     if (points.untracked) app.follower.again();
     points.untracked = false;
@@ -267,6 +272,9 @@ const app = {
     const places = app.points.list.find((point) => point.id === id)?.places ?? [{ t: tracks.queries[n][0], visible: true }];
     return places.filter(({ visible }) => visible).map(({ t }) => t);
   },
+
+  // Whether a person has marked a point as occluded in this frame.
+  isMarkedOccluded: (id) => app.points.list.find((point) => point.id === id)?.places.some(({ t, visible }) => t === app.t && !visible),
 
   say(text, bad = false) {
     const message = $("message");

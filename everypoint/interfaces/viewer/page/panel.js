@@ -32,6 +32,11 @@ export class Camera {
     this.move((x - before.x) / before.scale - (x - after.x) / after.scale, (y - before.y) / before.scale - (y - after.y) / after.scale);
   }
 
+  // Whether a position lies in the frame. An unknown one does not.
+  contains(x, y) {
+    return x >= 0 && x <= this.width && y >= 0 && y <= this.height;
+  }
+
   // Move the middle, but not so far that the view leaves the frame.
   move(dx, dy) {
     const within = (value, size) => Math.min(Math.max(value, size / 2 / this.zoom), size - size / 2 / this.zoom);
@@ -91,23 +96,26 @@ export class Panel {
     return [x, y];
   }
 
-  // The pixel of the video, not outside of the frame.
-  pixel([x, y]) {
-    const { camera } = this.app;
-    const view = camera.view(this.canvas);
-    const within = (value, size) => Math.min(Math.max(value, 0), size);
-    return [within((x - view.x) / view.scale, camera.width), within((y - view.y) / view.scale, camera.height)];
+  // The position in pixels of the video, which may lie outside the frame.
+  position([x, y]) {
+    const view = this.app.camera.view(this.canvas);
+    return [(x - view.x) / view.scale, (y - view.y) / view.scale];
   }
 
-  inside([x, y]) {
-    const view = this.app.camera.view(this.canvas);
-    return x >= view.x && y >= view.y && x <= view.x + this.app.camera.width * view.scale && y <= view.y + this.app.camera.height * view.scale;
+  // The nearest such position inside the frame.
+  pixel(at) {
+    const { width, height } = this.app.camera;
+    return this.position(at).map((value, axis) => Math.min(Math.max(value, 0), axis ? height : width));
+  }
+
+  inside(at) {
+    return this.app.camera.contains(...this.position(at));
   }
 
   // What is under a position of the canvas: a handle, else a track of the user, else one of the preset.
   hit(at, touch) {
     const { app } = this;
-    const [x, y] = this.pixel(at);
+    const [x, y] = this.position(at);
     const reach = (touch ? 18 : 9) / app.camera.view(this.canvas).scale;
     if (app.asked) return null;
     const handle = (app.part?.handles ?? app.study.handles(app.t)).find(({ xy }) => Math.hypot(xy[0] - x, xy[1] - y) < reach);

@@ -121,7 +121,7 @@ export class Points {
 
   // Ask for all tracks again. Until they arrive, the present ones stay.
   outdate() {
-    for (const point of this.list) for (const path of this.pathsOf(point).values()) path.have = 0;
+    for (const point of this.list) for (const path of this.pathsOf(point).values()) path.restart();
     this.untracked = true;
   }
 

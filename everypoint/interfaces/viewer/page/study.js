@@ -64,7 +64,7 @@ export class Study {
     this.app.edited();
   }
 
-  // What the server needs to know: the user's points and further tracks, with the preset that each is shown from.
+  // What the server needs to know: the in and out points, the user's points and further tracks, with the preset that each is shown from.
   sent(further = [...this.shown, this.plane].flatMap((item) => item?.ids ?? [])) {
     const { app, points: { list } } = this;
     const ids = [...new Set([...list.map(({ id }) => id), ...further.filter(app.find)])];
@@ -75,7 +75,7 @@ export class Study {
     });
     const on = this.plane?.ids.filter(app.find) ?? [];
     const plane = on.length ? this.withNames({ ids: on, frame: this.plane.frame, corners: this.plane.corners }) : null;
-    return { points, measure: this.measure((id) => ids.includes(id)), curves: this.shown.map(this.withNames), plane };
+    return { first: app.first, last: app.last, points, measure: this.measure((id) => ids.includes(id)), curves: this.shown.map(this.withNames), plane };
   }
 
   // Call this when anything may have changed.
@@ -84,7 +84,7 @@ export class Study {
     if (!this.plane) this.surface = null;
     if (this.asking || app.study !== this || !(shown.length || this.plane)) return;
     const sent = this.sent();
-    const state = JSON.stringify([sent, app.own.paths.map((path) => path.have)]);
+    const state = JSON.stringify([sent, app.own.paths.map((path) => path.changes)]);
     if (state === this.asked && (this.refused || (shown.every((curve) => this.values.has(curve)) && !sent.plane === !this.surface))) return;
     Object.assign(this, { asked: state, asking: true, refused: false });
     try {

@@ -1,10 +1,10 @@
-// The slider of frames, and above it the in and out points with how far the tracks between them are.
+// The slider of frames, and above it the in and out points with how far the tracks between them are, and the cuts.
 
 import { DRAFT, FINAL, UNKNOWN } from "./track.js";
 
 const MARGIN = 8; // px: half of the slider's thumb
 const DASH = 4; // px from one dash of a draft to the next
-const SOFT = "#98a1af";
+const [SOFT, CUT] = ["#98a1af", "#ff7b72"];
 
 const $ = (id) => document.getElementById(id);
 
@@ -66,11 +66,6 @@ export const diamonds = (context, count, [width, height], places) => {
   }
 };
 
-const duration = (seconds) => {
-  if (seconds < 60) return `${Math.max(Math.round(seconds), 1)} s`;
-  return seconds < 3600 ? `${Math.round(seconds / 60)} min` : `${(seconds / 3600).toFixed(1)} h`;
-};
-
 export class Timeline {
   constructor(app) {
     this.app = app;
@@ -110,6 +105,10 @@ export class Timeline {
     context.fillStyle = SOFT;
     const looks = { [-1]: null, [UNKNOWN]: { thick: 2, alpha: 0.5 }, [DRAFT]: { thick: 6, alpha: 0.8, dashed: true }, [FINAL]: { thick: 6 } };
     bars(context, count, size, (t) => (inside(t) ? least[t] : -1), (value) => looks[value]);
+    const final = least.subarray(app.first, app.last + 1).filter((known) => known === FINAL).length;
+    this.percent = Math.floor((100 * final) / (app.last + 1 - app.first));
+    context.fillStyle = CUT;
+    for (const t of app.cuts) context.fillRect(Math.round(across(t - 0.5, count, size[0])) - 1, 0, 2, size[1]);
     for (const [edge, t] of [[$("in"), app.first], [$("out"), app.last]]) {
       edge.style.left = `${across(t, count, size[0])}px`;
       for (const [name, value] of Object.entries({ valuemin: 0, valuemax: count - 1, valuenow: t })) edge.setAttribute(`aria-${name}`, app.number(value));
@@ -119,17 +118,16 @@ export class Timeline {
     $("whole").textContent = `${app.number(app.first)} to ${app.number(app.last)}`;
   }
 
-  // Call this when another frame is shown, or when more is known about the time left.
+  // Call this when another frame is shown, or when more of the tracks is known.
   tick() {
     const { app } = this;
     $("frame").value = app.t;
     $("number").textContent = `${app.number()} / ${app.number(app.frames.count - 1)}`;
     $("frame").setAttribute("aria-valuetext", app.number());
-    const final = app.follower.done || !app.own.count;
-    const wait = app.stuck || app.left === null ? "" : duration(app.left);
-    const improving = app.waiting.length ? "Tracking …" : app.stuck ? "Draft" : "Draft, improving …";
-    $("left").textContent = final ? "" : wait ? `Draft, final in ${wait}` : improving;
-    $("note").hidden = final || $("which").value !== "";
-    $("note").textContent = `Some frames are still a draft.${wait && ` All are final in ${wait}.`}`;
+    $("cut").hidden = !app.cuts.includes(app.t);
+    // No time is named: steps differ too much, by what is cached and by which points are lost.
+    const improving = this.percent % 100 ? `Draft, ${this.percent} % final` : "Draft, improving …";
+    const draft = app.waiting.length ? "Tracking …" : app.stuck ? "Draft" : improving;
+    $("left").textContent = app.follower.done || !app.own.count ? "" : draft;
   }
 }

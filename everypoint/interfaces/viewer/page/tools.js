@@ -29,20 +29,6 @@ export class Tools {
     });
   }
 
-  // Wait for a click on the picture: [x, y]; "skip"; or null after Escape.
-  clicked(text, more = {}) {
-    const { app } = this;
-    app.asked?.done(null);
-    return new Promise((resolve) => {
-      const done = (xy) => {
-        app.asked = null;
-        app.draw();
-        resolve(xy);
-      };
-      Object.assign(app, { marked: new Set(), asked: { text: `${text} Esc ends.`, done, ...more } }).update();
-    });
-  }
-
   // Ask for the parts of an individual, one after another.
   body = async () => {
     const { app, app: { points } } = this;
@@ -68,7 +54,7 @@ export class Tools {
       const name = `${group}/${part}`;
       ids.set(part, points.find(name)?.id);
       if (ids.get(part)) continue; // a name of other frames is that point, which goes on here
-      const xy = await this.clicked(`Click "${part}" of ${group}, in any frame (${k + 1} of ${names.length}).`, { optional: true });
+      const xy = await this.actions.clicked(`Click "${part}" of ${group}, in any frame (${k + 1} of ${names.length}).`, { optional: true });
       if (!xy) return;
       if (xy === "skip") continue;
       const joined = (other, j) => (chain.checked && j === k - 1) || like(part).lines?.includes(other) || like(other).lines?.includes(part);
@@ -94,7 +80,7 @@ export class Tools {
       if (given.length !== Number(shape.value)) throw new Error(`This shape needs ${shape.value} of its lengths, not ${given.length}.`);
       const points = answer === "go" && scale?.points.length === count ? scale.points : [];
       while (points.length < count) {
-        const xy = await this.clicked(`Click ${count > 2 ? "corner" : "end"} ${points.length + 1} of ${count}; hold for a magnifier.`, { drawn: { points } });
+        const xy = await this.actions.clicked(`Click ${count > 2 ? "corner" : "end"} ${points.length + 1} of ${count}; hold for a magnifier.`, { drawn: { points } });
         if (!xy) return;
         points.push(xy.map((value) => Number(value.toFixed(2))));
       }

@@ -24,9 +24,16 @@ export class Track {
     }
   }
 
+  // The server starts over. Until its parts arrive, the present ones stay as a draft.
+  restart() {
+    this.state = this.state.map((known) => Math.min(known, DRAFT));
+    this.have = 0;
+    this.changes += 1;
+  }
+
   // Take in what the server knows more: its changes from number `from` on, `have` in all. size: [height, width] of the frame.
   add({ from, have, truth, pieces }, size) {
-    if (from < this.have) this.state = this.state.map((known) => Math.min(known, DRAFT)); // the server has started over
+    if (from < this.have) this.restart();
     for (const piece of pieces) this.merge(piece, readPlaces(piece, size));
     if (pieces.length || have !== this.have || truth !== this.truth) this.changes += 1;
     Object.assign(this, { have, truth });

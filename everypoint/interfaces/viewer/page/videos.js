@@ -100,7 +100,7 @@ export class Videos {
     Object.assign(app, {
       video: number, about, tool: "point", followed: 0, t, first: between[0], last: between[1], camera: new Camera(about.size),
       frames: images("frames", "jpg"), exact: images(about.shrunk ? "originals" : "frames", "png", EXACT),
-      shown: [], panels: [], under: null, results: new Map(), truth: truth && readTracks(truth), marked: new Set(), points, study, left: null, stuck: null,
+      shown: [], panels: [], under: null, results: new Map(), truth: truth && readTracks(truth), marked: new Set(), points, study, cuts: [], stuck: null,
       follower: new Follower((signal) => this.ask(signal), (answer) => this.hear(answer), app.failed),
     });
     points.beside = about.presets.length > 0;
@@ -170,7 +170,6 @@ export class Videos {
     const { app } = this;
     if (answer?.error && answer.error !== app.stuck) app.failed(new Error(answer.error));
     app.stuck = answer?.error ?? null;
-    app.left = answer?.left ?? null;
     app.heard();
   }
 

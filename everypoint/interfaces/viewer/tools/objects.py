@@ -16,7 +16,7 @@ from everypoint.data.marks.mark import Mark
 from everypoint.errors import EverypointError, InputError
 from everypoint.interfaces.viewer.document.document import Document, Step
 from everypoint.interfaces.viewer.document.items import Change, Item, marks_of
-from everypoint.interfaces.viewer.kept import Kept
+from everypoint.interfaces.viewer.kept import Kept, digest_of
 from everypoint.interfaces.viewer.tasks import Task, Tasks, rest, step, wait_for
 
 if TYPE_CHECKING:
@@ -46,6 +46,7 @@ class ObjectTool:
         self._looking: Task | None = None
         self._taking: Task | None = None
         self._following: Task | None = None
+        self._last_followed: tuple[Objects | None, str] = None, ""
 
     # ------------------------------------------------------------------------------------------------ marking
 
@@ -161,6 +162,15 @@ class ObjectTool:
         with self._lock:
             self._sync()
             return self._masks.objects if self._masks and self._masks.shown and self._complete() else None
+
+    def last_followed(self) -> tuple[Objects | None, str]:
+        """The objects when all were last followed, and a cache key of their masks. It is empty without objects."""
+        with self._lock:
+            self._sync()
+            if self._complete():
+                objects = self.known(wait=False)
+                self._last_followed = objects, digest_of(sorted(self.digest())) if objects else ""
+            return self._last_followed
 
     def followed(self, names: Collection[str] | None = None) -> Objects:
         """Waits for the masks of all objects or of some; raises :class:`InputError` if they cannot be finished."""

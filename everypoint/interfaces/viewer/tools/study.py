@@ -4,32 +4,32 @@ from __future__ import annotations
 
 import base64
 import dataclasses
+from collections.abc import Sequence
 from typing import Any
 
 import numpy as np
 
 from everypoint.base.artifacts.stored_tracks import Tracks
 from everypoint.errors import InputError
+from everypoint.interfaces.viewer.document.items import SentPoint
 from everypoint.interfaces.viewer.opened import Opened
 from everypoint.interfaces.viewer.sent import SentStudy
 
 
-def shown_tracks(video: Opened, sent: SentStudy, ids: list[str] | None = None) -> Tracks:
-    """The current tracks of the page's points, or of those with ``ids``: clicked ones and those of presets."""
+def shown_tracks(video: Opened, points: Sequence[SentPoint], final_in: range | None = None) -> Tracks:
+    """The tracks of clicked points and of those of presets: as they are now, or once they are final in some frames."""
     from everypoint.applications.exports.formats import (
         chosen,  # loaded when it is needed, since a page waits for this module
     )
 
-    points = [point for point in sent.points if ids is None or point.id in ids]
     own = [point.marked() for point in points if point.source is None]
     if not points or not all(point.places for point in own):
         raise InputError("there is no track yet", cure="click a point in the video first")
-    parts = [video.track(own, final=False)] if own else []
+    parts = [video.tracks.track(own, final_in)] if own else []
     for preset in {point.source[0] for point in points if point.source}:
         names = {point.id: point.source[1] for point in points if point.source and point.source[0] == preset}
-        parts.append(
-            dataclasses.replace(chosen(video.run.tracks(preset), names.values()), query_ids=np.array(list(names)))
-        )
+        stored = chosen(video.run.tracks(preset), names.values())
+        parts.insert(0, dataclasses.replace(stored, query_ids=np.array(list(names))))
     axes = {"xy": 1, "visible": 1, "confidence": 1, "error": 1, "queries": 0, "query_ids": 0}
     optional = {"depth": 1, "objects": 0}
     axes |= {name: axis for name, axis in optional.items() if all(getattr(of, name) is not None for of in parts)}
@@ -38,7 +38,7 @@ def shown_tracks(video: Opened, sent: SentStudy, ids: list[str] | None = None) -
     }
     joined = dict.fromkeys(optional) | joined
     tracks = chosen(dataclasses.replace(parts[0], **joined), [point.id for point in points])
-    return tracks.with_roles({point.id: point.marked().role for point in points})
+    return tracks.with_roles({point.id: point.marked().role for point in points if point.places})
 
 
 def study_data(video: Opened, sent: SentStudy) -> dict[str, Any]:
@@ -48,14 +48,20 @@ def study_data(video: Opened, sent: SentStudy) -> dict[str, Any]:
 
     options, found = sent.checked(), dict[str, Any](curves=[], plane=None)
     if sent.curves:
-        measures = measures_of(shown_tracks(video, sent, [name for one in sent.curves for name in one.ids]), options)
+        ids, frames = {name for one in sent.curves for name in one.ids}, sent.frames(video.meta.frames)
+        tracks = shown_tracks(video, [point for point in sent.points if point.id in ids])
+        measures = measures_of(tracks.between(frames[0], frames[-1]), options)  # as in an export
         found |= {"smoothing": measures.smoothing, "assumed": bool(measures.warning)}
         for asked in sent.curves:
             curves = measures.of(*asked.ids)
             value, sd, unit = curves.get(asked.what) or next(iter(curves.values()))
+            value, sd = np.pad(
+                [value, sd], [(0, 0), (frames.start, len(tracks.xy) - frames.stop)], constant_values=np.nan
+            )
             found["curves"].append({"value": _floats(value), "sd": _floats(sd), "unit": unit})
     if sent.plane:
-        plane = plane_of(shown_tracks(video, sent, sent.plane.ids), sent.plane.corners, sent.plane.frame)
+        tracks = shown_tracks(video, [point for point in sent.points if point.id in sent.plane.ids])
+        plane = plane_of(tracks, sent.plane.corners, sent.plane.frame)
         parts = {"pin": plane.corners, "rigid": plane.rigid_corners, "motion": plane.similarities[:, :2].mT}
         found["plane"] = {name: _floats(values) for name, values in (parts | {"support": plane.support}).items()}
     return found

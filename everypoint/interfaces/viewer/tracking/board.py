@@ -49,6 +49,11 @@ def key_of(places: Sequence[Place]) -> str:
     return json.dumps([[place.t, place.x, place.y, place.visible] for place in places])
 
 
+def places_of(key: str) -> list[Place]:
+    """The reverse of :func:`key_of`."""
+    return [Place(*values) for values in json.loads(key)]
+
+
 def given_by(key: str) -> Corrections:
     """The query and the corrections from which :func:`key_of` has made a key."""
     places = np.array(json.loads(key), np.float32).reshape(-1, 4)

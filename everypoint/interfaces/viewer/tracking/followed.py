@@ -2,41 +2,29 @@
 
 from __future__ import annotations
 
-import contextlib
-import os
-import queue
+import math
 import threading
 import time
-from collections.abc import Callable, Sequence
-from concurrent.futures import CancelledError
-from multiprocessing import get_context
-from multiprocessing.connection import Connection
+from collections.abc import Callable, Hashable, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
-from everypoint.base.host import system
+from everypoint.base.host.worker import Worker, WorkerEndedError
 from everypoint.base.track_arrays import TracksWithError
 from everypoint.data.points.queries_csv import Place
-from everypoint.errors import InputError
+from everypoint.errors import EverypointError, InputError, ResourceError
 from everypoint.interfaces.viewer.kept import REST, Kept
-from everypoint.interfaces.viewer.tasks import CHECK_SECONDS, report
+from everypoint.interfaces.viewer.tasks import CHECK_SECONDS, report, wait_for
 from everypoint.interfaces.viewer.tracking.board import Board, Piece, changed_since, key_of
 from everypoint.interfaces.viewer.tracking.drafts import Drafts
-from everypoint.interfaces.viewer.tracking.messages import (
-    DenseShare,
-    Failed,
-    Left,
-    Tracked,
-    TrackedDense,
-    Wanted,
-    WantedDense,
-)
-from everypoint.interfaces.viewer.videos import Video
+from everypoint.trackers.preview import Rank
 
-SOON = 0.05  # s between two polls whether the drafts are done
 INTEREST = 15.0  # s for which the exact tracker works on points after the page has last asked for them
+PAGE = "page"  # the client whose requests all tabs share
+CLOSED = "the video or its objects have changed meanwhile"
 
 
 class Asked(NamedTuple):
@@ -52,215 +40,190 @@ class News(NamedTuple):
     have: int  # changes so far
     since: int  # the first change that is included; 0 if the page has to start over
     pieces: list[Piece]
-    final: bool  # in all frames between the in and out points
+    final: bool  # in all frames that were asked for
 
 
-Start = Callable[[Video, Connection], None]
-Outbox = queue.SimpleQueue[Wanted | WantedDense | None]
+class Demand(NamedTuple):
+    """The points that a client needs, by their keys, and the frames in which it needs them final."""
+
+    keys: list[str]
+    within: range
 
 
-def in_a_process(video: Video, link: Connection) -> None:
-    """Start the exact tracker in a process of its own, which ends with this one."""
-    get_context("spawn").Process(target=improve, args=(video, link), daemon=True).start()
-    link.close()  # only the new process has this end now, so that both notice when the other one ends
+Start = Callable[[dict[str, Any]], Worker]
 
 
-def improve(video: Video, link: Connection) -> None:
-    """The main function of the exact tracker's process."""
-    system.give_way()  # the page comes first
-    from everypoint.interfaces.viewer.tracking.improving import (
-        Improver,  # takes seconds to load, so only that process does
-    )
-
-    Improver(video, link, lambda: os._exit(0)).run()  # it ends at once, whatever is being computed
-
-
-def _post(outbox: Outbox, link: Connection) -> None:
-    """Send queued messages until None comes. It runs in a thread, because a full pipe would block the drafts."""
-    with contextlib.suppress(OSError, TypeError):  # it has ended, or the link was closed in the middle of a message
-        while (message := outbox.get()) is not None:
-            link.send(message)
+def in_a_process(settings: dict[str, Any]) -> Worker:
+    """Start the exact tracker in a process of its own, which gives way to the page."""
+    return Worker("everypoint.interfaces.viewer.tracking.improving:Improver", settings, background=True)
 
 
 class Followed:
     """The tracks of one video that people ask for.
 
     Args:
-        video: whose points are followed.
         board: of its tracks.
         drafts: that answer at once.
         kept: where the tracks are kept for the next time.
         start: starts the exact tracker.
+        objects_key: identifies the objects that the exact tracker knows; empty if there are none.
     """
 
-    def __init__(self, video: Video, board: Board, drafts: Drafts, kept: Kept, start: Start = in_a_process) -> None:
-        self._video, self._board, self._drafts, self._kept, self._start = video, board, drafts, kept, start
-        self._new = threading.Event()  # tracks that are not kept yet
-        self._loaded = threading.Event()  # those that were kept the last time
-        self._look, self._within = 0, range(0)
+    def __init__(self, board: Board, drafts: Drafts, kept: Kept, start: Callable[[], Worker], objects_key: str) -> None:
+        self.board = board
+        self.objects_key = objects_key
+        self.error = ""  # why there will be no exact tracks
+        self._drafts, self._kept, self._start = drafts, kept, start
+        self._look = 0
         self._closed = False
         self._turn = 0  # requests for news so far
-        self._asked: dict[str, tuple[float, Sequence[Place]]] = {}  # when, and its places
-        self._lock = threading.Lock()
-        self._link: Connection | None = None
-        self._outbox: Outbox = queue.SimpleQueue()
-        self._sent: Wanted | None = None
-        self._dense: dict[int, TrackedDense] = {}  # by frame
-        self._dense_share: float | None = None
-        self.left: float | None = None  # seconds until all is final
-        self.error = ""  # why there will be no exact tracks
+        self._told_error = ""
+        self._demands: dict[Hashable, tuple[Demand, float]] = {}  # by client, with the time at which each expires
+        self._demanded = threading.Event()
+        self._stepped = threading.Event()  # the exact tracker has answered
+        self._unsaved = threading.Event()  # there are final tracks that are not in the cache
+        self._calls = ThreadPoolExecutor(1, thread_name_prefix="exact")  # takes turns between points and pixels
+        self._worker: Worker | None = None
+        self._starting = threading.Lock()
+        threading.Thread(target=self._track_demands, name="demands", daemon=True).start()
         threading.Thread(target=self._cache_tracks, name="kept", daemon=True).start()
 
     def close(self) -> None:
         """Stop the drafts and the exact tracker, and write the final tracks to the cache."""
         self._drafts.close()
-        self._closed = True
-        self._new.set()
-        with self._lock:
-            self._outbox.put(None)
-            if self._link is not None:
-                self._link.close()
-        self._kept.keep_tracks(self._board)
+        with self._starting:
+            self._closed = True
+            if self._worker:
+                self._worker.close()
+        self._demanded.set()
+        self._unsaved.set()
+        with self.board.changed:
+            self.board.changed.notify_all()
+        self._kept.keep_tracks(self.board, self.objects_key)
 
     def news(self, asked: Sequence[Asked], look: int, within: range, wait: float) -> list[News]:
         """Long poll: return the updates of these points as soon as there are any, or after ``wait`` seconds."""
-        self.want([point.places for point in asked], look, within)
-        until, keys = time.monotonic() + wait, [key_of(point.places) for point in asked]
-        with self._board.changed:
+        self._look = look
+        self._drafts.look(look)
+        keys = self._demand(PAGE, [point.places for point in asked], within, INTEREST)
+        until = time.monotonic() + wait
+        with self.board.changed:
             self._turn = turn = self._turn + 1
-            self._board.changed.notify_all()  # whoever asked before does not wait any longer
+            self.board.changed.notify_all()  # whoever asked before does not wait any longer
             while True:
-                found = [self._board.found(key) for key in keys]
+                found = [self.board.found(key) for key in keys]
                 since = [n if n <= len(of.changes) else 0 for of, (_, n) in zip(found, asked, strict=True)]
                 final = [bool(of.final[within.start : within.stop].all()) for of in found]
                 new = any(len(of.changes) > n for of, n in zip(found, since, strict=True))
-                ended = new or all(final) or turn != self._turn
-                if ended or not self._board.changed.wait(until - time.monotonic()):
+                ended = new or all(final) or turn != self._turn or self.error != self._told_error or self._closed
+                if ended or not self.board.changed.wait(until - time.monotonic()):
+                    self._told_error = self.error
                     answers = zip(found, since, final, strict=True)
                     return [News(len(of.changes), n, changed_since(of, n), whole) for of, n, whole in answers]
 
-    def want(self, points: Sequence[Sequence[Place]], look: int, within: range) -> None:
-        """Follow points, each given by its places, and tell the exact tracker what is looked at."""
-        self._drafts.look(look)
+    def wait_for_drafts(self, points: Sequence[Sequence[Place]]) -> None:
+        """Wait until the drafts have nothing left to do near the frame on screen."""
         self._drafts.ask(points)
-        now = time.monotonic()
-        with self._lock:
-            self._asked |= {key_of(places): (now, places) for places in points}
-            self._forget()
-            if self._loaded.is_set():  # else the exact tracker would begin with what is kept
-                self._send(look, within)
-            self._look, self._within = look, within
+        while not self._drafts.resting and not self._closed:
+            with self.board.changed:
+                self.board.changed.wait(CHECK_SECONDS)
 
-    def _send(self, look: int, within: range) -> None:
-        """Tell the exact tracker what is wanted, if that has changed."""
-        wanted = Wanted(self._unfinished(within), look, within)
-        if wanted != self._sent and (wanted.points or self._link):
-            self._sent, self.error = wanted, ""
-            self._post_message(wanted)
-
-    def _unfinished(self, within: range) -> dict[str, list[Place]]:
-        """The points that were asked for lately and whose tracks are not final."""
-        with self._board.changed:
-            final = {key: self._board.found(key).final[within.start : within.stop].all() for key in self._asked}
-        return {key: list(places) for key, (_, places) in self._asked.items() if not final[key]}
+    def wait_until_final(self, points: Sequence[Sequence[Place]], within: range) -> None:
+        """Wait until these points are final in some frames. Raises :class:`InputError` if the tracker fails."""
+        client = threading.get_ident()
+        self.error = ""  # what has failed is tried again
+        keys = self._demand(client, points, within, math.inf)
+        try:
+            while (share := self._final_share(keys, within)) < 1:
+                if self.error or self._closed:
+                    raise InputError(self.error or CLOSED)
+                report(share or None)
+                self._stepped.wait(CHECK_SECONDS)
+                self._stepped.clear()
+        finally:
+            del self._demands[client]
 
     def dense(self, frame: int, files: Sequence[Path]) -> Path:
-        """Track every pixel of a frame into the first of these files that can be written, and return its path.
+        """Track every pixel of a frame into the first of these files that can be written, and return its path."""
+        shares: list[float | None] = [None]
+        stopped = threading.Event()
 
-        Raises :class:`InputError` where that fails.
-        """
-        with self._lock:
-            self._dense.pop(frame, None)
-            self._dense_share = None
-            self.error = ""
-            self._post_message(WantedDense(frame, list(files)))
+        def note(share: float) -> bool:
+            shares.append(share)
+            return not stopped.is_set()
+
+        written = self._calls.submit(self._call, "dense", frame, list(map(str, files)), on_note=note)
         try:
-            with self._board.changed:
-                while not self._board.changed.wait_for(lambda: frame in self._dense or self.error, CHECK_SECONDS):
-                    report(self._dense_share)
-                found = self._dense.get(frame, TrackedDense(frame, None, self.error))
-        except CancelledError:
-            with self._lock:
-                self._post_message(WantedDense(frame, []))
-            raise
-        if found.file is None:
-            raise InputError(found.error)
-        return found.file
+            wait_for(written, lambda: shares[-1])
+        finally:
+            written.cancel()
+            stopped.set()
+        return Path(written.result())
 
-    def rows(self, points: Sequence[Sequence[Place]], *, final: bool) -> TracksWithError:
-        """Wait for the tracks [T, N] of points: the ``final`` ones, or else only until the drafts are idle."""
-        keys, whole = [key_of(places) for places in points], range(self._board.frames)
-        self._sent = None  # what has failed is tried again
-        while True:
-            self.want(points, self._look, whole if final else self._within)
-            with self._board.changed:
-                if self.error and final:
-                    raise InputError(self.error)
-                if all(self._board.found(key).final.all() for key in keys) or (not final and self._drafts.resting):
-                    rows, queries = self._board.rows(keys), np.array([of[0][1:3] for of in points], np.float32)
-                    return rows._replace(tracks=np.where(np.isnan(rows.tracks), queries, rows.tracks))  # hidden there
-                self._board.changed.wait(INTEREST / 3 if final else SOON)
+    def _demand(self, client: Hashable, points: Sequence[Sequence[Place]], within: range, seconds: float) -> list[str]:
+        """Have points tracked for some time, instead of the client's earlier ones, and return their keys."""
+        self._drafts.ask(points)
+        demand = Demand([key_of(places) for places in points], within)
+        if client == PAGE and demand != self._demands.get(PAGE, [None])[0]:
+            self.error = ""  # after an edit, what has failed is tried again
+        self._demands[client] = demand, time.monotonic() + seconds
+        self._demanded.set()
+        return demand.keys
 
-    def known(self, points: Sequence[Sequence[Place]]) -> TracksWithError:
-        """The tracks [T, N] of points as far as they are known, without waiting for any."""
-        return self._board.rows(map(key_of, points))
+    def _final_share(self, keys: Sequence[str], within: range) -> float:
+        with self.board.changed:
+            return float(np.mean([self.board.found(key).final[within.start : within.stop].mean() for key in keys]))
 
-    def _post_message(self, message: Wanted | WantedDense) -> None:
-        """Queue a message for the exact tracker, and start its process if it is not running."""
-        if self._closed:
-            return
-        if self._link is None:
-            self._link, other = get_context("spawn").Pipe()
-            threading.Thread(target=self._listen, args=(self._link,), name="news", daemon=True).start()
-            threading.Thread(target=self._start, args=(self._video, other), name="exact", daemon=True).start()
-            self._outbox = queue.SimpleQueue()
-            threading.Thread(target=_post, args=(self._outbox, self._link), name="wishes", daemon=True).start()
-        self._outbox.put(message)
+    def _next_demand(self) -> Demand | None:
+        """The unfinished part of a demand that has not expired. Those of exports come before that of the page."""
+        now = time.monotonic()
+        for _, (demand, expiry) in sorted(self._demands.copy().items(), key=lambda item: item[0] == PAGE):
+            frames = slice(demand.within.start, demand.within.stop)
+            with self.board.changed:
+                unfinished = [key for key in demand.keys if not self.board.found(key).final[frames].all()]
+            if unfinished and now < expiry:
+                return Demand(unfinished, demand.within)
+        return None
 
-    def _listen(self, link: Connection) -> None:
-        """Receive the exact tracker's messages until its process ends."""
-        with contextlib.suppress(EOFError, OSError, TypeError):  # the last: closed in the middle of a message
-            while True:
-                self._handle_message(link.recv())
-        with self._lock, self._board.changed:
-            self._outbox.put(None)
-            self._link = self._sent = None  # it is started again when it is needed
-            self.error = self.error or "the process that computes final tracks has ended; click again to restart it"
-            self._board.changed.notify_all()
+    def _track_demands(self) -> None:
+        """Load the cached tracks, and then have the exact tracker take one step after another."""
+        self._kept.load(self.board, self.objects_key)
+        while self._demanded.wait() and not self._closed:
+            self._demanded.clear()
+            while not self._closed and not self.error and (demand := self._next_demand()):
+                self._step(demand)
+                self._stepped.set()
 
-    def _handle_message(self, said: Tracked | TrackedDense | DenseShare | Left | Failed) -> None:
-        if isinstance(said, Tracked):
-            self._board.write(*said)
-            self._new.set()
-            return
-        with self._board.changed:
-            if isinstance(said, Left):
-                self.left = said.seconds
-            elif isinstance(said, DenseShare):
-                self._dense_share = said.share
-            elif isinstance(said, TrackedDense):
-                self._dense[said.frame] = said
-            else:
-                self.error = said.error
-            self._board.changed.notify_all()
+    def _step(self, demand: Demand) -> None:
+        """Write the exact tracker's next step to the board, or else note its error."""
+        arguments = demand.keys, self._look, demand.within.start, demand.within.stop
+        try:
+            for keys, first, arrays in self._calls.submit(self._call, "step", *arguments).result():
+                self.board.write(keys, first, TracksWithError(*arrays), Rank.FINAL)
+            self._unsaved.set()
+        except EverypointError as error:
+            with self.board.changed:
+                self.error = str(error)
+                self.board.changed.notify_all()
+
+    def _call(self, method: str, *arguments: Any, **options: Any) -> Any:
+        """Call a method of the exact tracker, whose process is started if it is not running."""
+        with self._starting:
+            if self._closed:
+                raise InputError(CLOSED)
+            worker = self._worker = self._worker or self._start()
+        try:
+            return worker.call(method, *arguments, **options)
+        except WorkerEndedError as ending:
+            worker.close()
+            self._worker = None
+            what = "the process that computes final tracks has ended"
+            raise ResourceError(what, str(ending), "click again to restart it") from None
 
     def _cache_tracks(self) -> None:
-        """Load the cached tracks, and then keep writing new ones to the cache until the video is closed."""
-        self._kept.load(self._board)
-        with self._lock:
-            self._loaded.set()
-            self._send(self._look, self._within)
-        while not self._closed:
-            if self._new.wait(INTEREST):
-                self._new.clear()
-                began = time.monotonic()
-                self._kept.keep_tracks(self._board)
-                time.sleep(REST * (time.monotonic() - began))
-            with self._lock:  # the page may have been closed
-                self._forget()
-                self._send(self._look, self._within)
-
-    def _forget(self) -> None:
-        """Drop the points that the page has not asked for lately."""
-        now = time.monotonic()
-        self._asked = {key: asked for key, asked in self._asked.items() if now - asked[0] < INTEREST}
+        """Keep writing new final tracks to the cache until the video is closed."""
+        while self._unsaved.wait() and not self._closed:
+            self._unsaved.clear()
+            began = time.monotonic()
+            self._kept.keep_tracks(self.board, self.objects_key)
+            time.sleep(REST * (time.monotonic() - began))

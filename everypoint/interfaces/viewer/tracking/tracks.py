@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
-import functools
 import tempfile
 import threading
 from collections.abc import Callable, Sequence
@@ -27,16 +26,17 @@ from everypoint.interfaces.viewer.kept import Kept, identity
 from everypoint.interfaces.viewer.models import Answering, models_of
 from everypoint.interfaces.viewer.scan import Scan
 from everypoint.interfaces.viewer.tools.objects import ObjectTool
-from everypoint.interfaces.viewer.tracking.board import Board
+from everypoint.interfaces.viewer.tracking.board import Board, key_of
 from everypoint.interfaces.viewer.tracking.carried import keep_saved
 from everypoint.interfaces.viewer.tracking.colours import Colours
 from everypoint.interfaces.viewer.tracking.drafts import Drafts
-from everypoint.interfaces.viewer.tracking.followed import Followed, Start
+from everypoint.interfaces.viewer.tracking.followed import Asked, Followed, News, Start
+from everypoint.interfaces.viewer.tracking.on_objects import PointsOnObjects, tracks_of
 from everypoint.interfaces.viewer.videos import DEFAULT_PRESET, Video
 from everypoint.trackers.draft import Draft
-from everypoint.trackers.preview import fields_of, rated_of
 
 if TYPE_CHECKING:
+    from everypoint.applications.segmentation.objects import Objects
     from everypoint.config.user import Config
 
 
@@ -62,31 +62,60 @@ class PointTracks:
         self._kept = kept
         self._objects = objects
         self._start = start
-        self._board = Board(self._meta.frames)
-        scan.when_done(lambda footage: self._board.set_cuts(footage.meta.cuts))
         self._lock = threading.Lock()
+        self._followed: Followed | None = None
         self._answering: dict[str, Answering] = {}
         self._colours: dict[str, tuple[threading.Lock, dict[int, Colours]]] = {}  # by model, of its last two frames
+        self.cuts: list[int] = self._meta.cuts  # as far as they are known
+        scan.when_done(lambda footage: self._set_cuts(footage.meta.cuts))
 
     def close(self) -> None:
         """End the trackers."""
-        if "_followed" in vars(self):
+        if self._followed:
             self._followed.close()
+
+    def _set_cuts(self, cuts: list[int]) -> None:
+        with self._lock:
+            if self._followed:
+                self._followed.board.set_cuts(cuts)
+            self.cuts = cuts
 
     @property
     def followed(self) -> Followed:
-        """Follows the points that people ask for."""
+        """Follows the points that people ask for. It starts over when the objects change, since it tracks with them."""
         with self._lock:
+            objects, key = self._objects.last_followed()
+            if self._followed is None or self._followed.objects_key != key:
+                self.close()
+                self._followed = self._new_followed(objects, key)
             return self._followed
 
-    @functools.cached_property
-    def _followed(self) -> Followed:
-        frames, board = self._frames, self._board
+    def _new_followed(self, objects: Objects | None, key: str) -> Followed:
+        frames, board = self._frames, Board(self._meta.frames)
+        board.set_cuts(self.cuts)
         drafts = Drafts(
             Draft(cast(np.ndarray, frames), DraftOptions()), board, self._meta.size, self._meta.original_size, frames
         )
         video = dataclasses.replace(self._video, cache=self._kept.flows)
-        return Followed(video, board, drafts, self._kept, self._start)
+        settings = {"video": video.to_json(), "masks": list(objects.packed.items()) if objects else []}
+        return Followed(board, drafts, self._kept, lambda: self._start(settings), key)
+
+    def news(self, asked: Sequence[tuple[Marked, int]], look: int, within: range, wait: float) -> list[News]:
+        """See :meth:`Followed.news`. Each point comes with the number of its updates that the page has."""
+        followed, marked = self.followed, [point for point, _ in asked]
+        on_objects = self._on_objects(marked)
+        frames = on_objects.frames_needed(followed.board, within, self.cuts)
+        found = followed.news([Asked(point.places, have) for point, have in asked], look, frames, wait)
+        if on_objects.frames_needed(followed.board, within, self.cuts) != frames:
+            found = [news._replace(final=False) for news in found]
+        if any(piece.final for n in on_objects.columns for piece in found[n].pieces):
+            for n, pieces in on_objects.final_pieces(followed.board).items():
+                drafts = [piece for piece in found[n].pieces if not piece.final]
+                found[n] = found[n]._replace(pieces=drafts + pieces)
+        return found
+
+    def _on_objects(self, marked: Sequence[Marked]) -> PointsOnObjects:
+        return PointsOnObjects(self._objects.last_followed()[0], marked, self._meta)
 
     def model(self, preset: str) -> Answering:
         """The motion model of a preset; raises :class:`InputError` if there is none."""
@@ -107,37 +136,40 @@ class PointTracks:
             found |= zip(own, rows, strict=True)
         return found
 
-    def track(self, marked: Sequence[Marked], *, final: bool = True) -> Tracks:
-        """The tracks of points through all their places: the exact ones, or as far as they are known now."""
-        meta = self._scan.result().meta if final or self._scan.done() else self._meta
-        self._board.set_cuts(meta.cuts)  # the scan wakes this thread before it runs its callbacks
-        objects = self._objects.known(wait=final)
-        found, own = self.by_models(marked), self._video.preset
+    def track(self, marked: Sequence[Marked], final_in: range | None = None) -> Tracks:
+        """The tracks of points in all frames, as the page shows them: now, or once they are final in some frames."""
+        meta = self._scan.result().meta if final_in or self._scan.done() else self._meta
+        if meta is not self._meta:
+            self._set_cuts(meta.cuts)  # the scan wakes this thread before it runs its callbacks
+        self._objects.known(wait=bool(final_in))
+        objects, own = self._objects.last_followed()[0], self._video.preset
+        found = self.by_models(marked)
         presets = {point.model or own for point in marked}
         if others := {n: point for n, point in enumerate(marked) if n not in found}:
-            rows = self.followed.rows([point.places for point in others.values()], final=final)
-            rows = self.held(list(others.values()), rows)
+            rows = self._rows(list(others.values()), final_in)
             found |= {n: rows.columns(slice(k, k + 1)) for k, n in enumerate(others)}
-        tracks = self._tracks(marked, concatenate_tracks(found[n] for n in range(len(marked))))
+        tracks = tracks_of(marked, concatenate_tracks(found[n] for n in range(len(marked))), self._meta)
         mixed = {} if presets == {own} else {"preset": ", ".join(sorted(presets)), "options": ""}
         tracks = dataclasses.replace(tracks, meta=self._made(meta, own) | mixed)
         if len(presets) == 1 and marked[0].model:
             tracks = self.model(marked[0].model).with_depth(tracks)
         return objects.label(tracks) if objects else tracks
 
-    def held(self, marked: Sequence[Marked], rows: TracksWithError) -> TracksWithError:
-        """Correct tracks [T, N] so that occluded points move with the objects on which they lie."""
-        objects = self._objects.known(wait=False)
-        return rated_of(objects.hold(self._tracks(marked, rows))) if objects else rows
-
-    def _tracks(self, marked: Sequence[Marked], rows: TracksWithError) -> Tracks:
-        return Tracks(
-            **fields_of(rows),
-            queries=np.array([point.places[0][:3] for point in marked], np.float32).reshape(-1, 3),
-            query_ids=np.array([point.id for point in marked], np.str_),
-            frame_size=self._meta.original_size,
-            fps=self._meta.fps / self._meta.stride,
-        )
+    def _rows(self, marked: Sequence[Marked], final_in: range | None) -> TracksWithError:
+        """The tracks [T, N] of the exact tracker, and the drafts where these are not final."""
+        followed, on_objects, points = self.followed, self._on_objects(marked), [point.places for point in marked]
+        if final_in is None:
+            followed.wait_for_drafts(points)
+        else:
+            waited_for = None
+            while (frames := on_objects.frames_needed(followed.board, final_in, self.cuts)) != waited_for:
+                followed.wait_until_final(points, waited_for := frames)
+        rows = followed.board.rows(map(key_of, points))
+        for n, pieces in on_objects.final_pieces(followed.board).items():
+            for first, held, _ in pieces:
+                rows.tracks[first : first + len(held.tracks), n] = held.tracks[:, 0]
+        queries = np.array([places[0][1:3] for places in points], np.float32)
+        return rows._replace(tracks=np.where(np.isnan(rows.tracks), queries, rows.tracks))  # occluded there
 
     def _made(self, meta: VideoMeta, preset: str) -> dict[str, Any]:
         """The metadata of the exact tracks: the video, the preset, its options and the seed."""
@@ -178,10 +210,10 @@ class PointTracks:
 
     def keep_saved(self, marked: Sequence[Marked]) -> None:
         """Write the current tracks of the points that are being saved to :attr:`saved_tracks`."""
-        if marked and "_followed" in vars(self):
+        if marked and self._followed:
             start, stride = self._meta.start, self._meta.stride
             places = [[place._replace(t=start + place.t * stride) for place in point.places] for point in marked]
-            rows = self.followed.known([point.places for point in marked])
+            rows = self._followed.board.rows(key_of(point.places) for point in marked)
             xy = np.where(rows.visible[..., None], rows.tracks, np.nan)
             keep_saved(
                 self.saved_tracks, used_frames(self._meta), xy, dict(zip((of.id for of in marked), places, strict=True))

@@ -48,6 +48,7 @@ class Faked:
         self.decoded.set()
         self.document, self.tasks = Document({"point": self}, Recovery(None, Images())), Tasks()
         self.followed = 0  # tells the objects
+        self.cuts: list[int] = []
         self._final: list[tuple[int, int]] = []
         self._news, self._closed = threading.Condition(), False
 
@@ -92,7 +93,8 @@ class Faked:
             moved = np.column_stack([place["x"] + self.speed * away, place["y"] + below + 0 * away])
             xy = np.where(away[:, None] >= 0, moved, xy)
         hidden = [place["t"] for place in places if not place["visible"]]
-        rows = packed(xy, ~np.isin(t, hidden), np.where(np.isin(t, self.doubtful), 0.6, 0.8), (HEIGHT, WIDTH))
+        visible = ~np.isin(t, hidden) & (xy[:, 0] < WIDTH)
+        rows = packed(xy, visible, np.where(np.isin(t, self.doubtful), 0.6, 0.8), (HEIGHT, WIDTH))
         return {"first": first, "count": len(t), "final": final} | rows
 
     def _missing(self, asked: dict[str, Any]) -> set[int]:
@@ -116,8 +118,7 @@ class Faked:
             for point in asked["points"]
             if (have := point["have"]) < len(parts)
         ]
-        missing = self._missing(asked)
-        return {"points": points, "left": len(missing) * 2.0, "done": not missing}
+        return {"points": points, "done": not self._missing(asked)}
 
     # -------------------------------------------------------------------------------------------------- routes
 
@@ -136,6 +137,7 @@ class Faked:
         saved = getattr(self.document, sent["command"])() if "command" in sent else None
         state = self.document.state(sent.get("since", 0)) | {"saved": saved, "recoverable": self.keeping, "unseen": []}
         objects = {"rows": [], "followed": self.followed}
+        state |= {"cuts": self.cuts}
         return JSONResponse(state | {"objects": objects, "paint": {"rows": {}}, "tasks": self.tasks.state()})
 
     def _export(self, _: Request) -> Response:

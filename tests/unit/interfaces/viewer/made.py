@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import functools
-import threading
+import io
+import logging
+from concurrent.futures import CancelledError
 from pathlib import Path
 
 import cv2
@@ -15,7 +17,9 @@ from everypoint.base.artifacts.points import load_queries
 from everypoint.base.artifacts.stored_dense import Dense
 from everypoint.base.artifacts.stored_tracks import Tracks, describe, save_tracks
 from everypoint.base.artifacts.video import VideoMeta
+from everypoint.base.host import worker
 from everypoint.base.track_arrays import TrackArrays, empty_tracks
+from everypoint.errors import EverypointError
 from everypoint.interfaces.viewer.opened import Opened
 from everypoint.interfaces.viewer.tracking import improving
 from everypoint.interfaces.viewer.videos import find_videos
@@ -52,11 +56,38 @@ def follow(queries, step) -> TrackArrays:
     return found
 
 
-def in_a_thread(video, link) -> None:
-    """Start the exact tracker in this process, where tests can replace its parts."""
-    threading.Thread(target=improving.Improver(video, link, lambda: None).run, daemon=True).start()
+class InThisProcess:
+    """Takes the place of the exact tracker's :class:`Worker`, so that tests can replace its parts."""
+
+    def __init__(self, settings):
+        self._settings, self._improver = as_sent(settings), None
+
+    def call(self, method, *arguments, on_note=None):
+        self._on_note = on_note
+        try:
+            self._improver = self._improver or improving.Improver(self._notify, **self._settings)
+            return as_sent(getattr(self._improver, method)(*as_sent(arguments)))
+        except (EverypointError, CancelledError):
+            raise
+        except Exception:
+            logging.getLogger(__name__).exception("the exact tracker has crashed")
+            raise worker.WorkerEndedError(1) from None
+
+    def _notify(self, value):
+        if not self._on_note(as_sent(value)):
+            raise CancelledError
+
+    def close(self):
+        pass
 
 
+def as_sent(value):
+    """A value as it arrives in another process."""
+    worker._send(pipe := io.BytesIO(), [value])
+    return worker._receive(io.BytesIO(pipe.getvalue()))[0]
+
+
+in_a_thread = InThisProcess
 OPENED: list[Opened] = []  # which a fixture closes after each test
 
 

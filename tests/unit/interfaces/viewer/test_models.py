@@ -46,7 +46,7 @@ def test_the_server_answers_each_point_by_its_own_tracker(results):
     table = client.post("0/export", json={"kind": "csv", "preset": None, "points": points[:1]}).text
     assert re.search(r"\b10\.0+,31\.0+\b", table)
     client.post("0/export", json={"kind": "csv", "preset": None, "points": points}).raise_for_status()
-    assert "clip', 'cadex-fast')" in client.post("0/python", json=points).text
+    assert "clip', 'cadex-fast')" in client.post("0/python", json={"points": points}).text
     picture = cv2.imdecode(np.frombuffer(client.get("0/results/cadex-fast/depth/3.png").content, np.uint8), 0)
     assert picture[:, :20].min() > 200 > 50 > picture[:, 44:].max()
     assert "has no model of quick" in client.get("0/results/quick/depth/3.png").json()["error"]

@@ -7,13 +7,14 @@ from pathlib import Path
 
 import cv2
 import numpy as np
+import pandas as pd
 import pytest
 from playwright.sync_api import Page, expect
 
 from everypoint.interfaces.viewer.server import make_server
 from everypoint.interfaces.viewer.tracking import improving
 from everypoint.interfaces.viewer.videos import find_videos
-from tests.browser import serving
+from tests.browser import reload, serving
 from tests.unit.interfaces.viewer import made
 
 
@@ -96,11 +97,30 @@ def test_a_point_is_clicked_corrected_exported_saved_and_found_again(visit, tmp_
     page.click("#save")
     expect(page.locator("#save")).to_be_disabled()
     expect(page.locator("#message")).to_contain_text("clip.queries.csv")
-    page.reload()
+    reload(page)
     expect(rows).to_have_text(["point-1"])
     page.keyboard.press("End")
     page.click("#rows button")
     expect(chosen).to_have_text("point-1  46.0, 30.0  visible")
+
+
+@pytest.mark.slow
+def test_the_export_and_the_python_code_have_the_frames_between_the_in_and_out_points(visit, tmp_path):
+    page = visit(made.make_video(tmp_path / "clip"))
+    page.mouse.click(*at(page, 20, 24))
+    for frame, key in (("4", "i"), ("7", "o")):
+        page.locator("#frame").fill(frame)
+        page.keyboard.press(key)
+    page.click("#export")
+    expect(page.locator("#note")).to_contain_text("Frames 4 to 7")
+    with page.expect_download() as download:
+        page.click("#export-dialog .main")
+    assert download.value.suggested_filename == "clip-4-7-tracks.csv"
+    table = pd.read_csv(download.value.path())
+    assert table.source_frame.tolist() == [4, 5, 6, 7]
+    assert table.x.tolist() == pytest.approx([28, 30, 32, 34], abs=0.1)
+    page.click("#python")
+    expect(page.locator("#python-dialog pre")).to_contain_text("tracks.between(4, 7)")
 
 
 @pytest.mark.slow
@@ -131,7 +151,7 @@ def test_saved_points_show_the_tracks_of_the_presets(visit, tmp_path, monkeypatc
         patched.setattr(improving, "Clip", None)  # nothing is tracked while people look
         page = visit(results)
         page.click("#presets button[value=chain]")
-        expect(page.locator("#panels canvas")).to_have_count(2)
+        expect(page.locator("#disagreement")).to_be_visible()  # so the tracks of both have arrived
         for number, y in ((0, 15), (1, 30)):
             page.mouse.click(*at(page, 20, y, number))
             expect(page.locator("#chosen p")).to_have_text(f"nose  20.0, {y}.0  visible")

@@ -18,7 +18,7 @@ from everypoint.interfaces.viewer.opened import Opened
 from everypoint.interfaces.viewer.server import make_server
 from everypoint.interfaces.viewer.tracking import improving
 from everypoint.interfaces.viewer.videos import Video, find_videos
-from tests.browser import serving
+from tests.browser import PATIENCE_MS, serving, until
 from tests.unit.interfaces.viewer import made
 
 BELOW = 3.0  # px by which the exact tracker differs from the draft, so that tests see which one answers
@@ -70,6 +70,7 @@ def page_of(chromium, video: Path):
 
     with serving(make_server(find_videos(video), "token", open_video=open_video)) as address:
         page = chromium.new_context(viewport={"width": 900, "height": 700}).new_page()
+        page.set_default_timeout(PATIENCE_MS)
         page.goto(f"{address}/token/")
         expect(page.locator("#busy")).to_be_hidden()
         yield page
@@ -136,6 +137,7 @@ def test_from_the_first_click_to_the_next_start(exact, window, tmp_path, monkeyp
         expect(page.locator("#left")).to_have_text("")  # all is final
         page.keyboard.press("ArrowRight")
         expect_place(page, "point-2", 22.5, 12.5 + BELOW)
+        until(page, lambda: (made.OPENED[-1].kept.page or {}).get("t") == 5)
     monkeypatch.setattr(improving, "Clip", None)  # nothing is computed again
     with page_of(chromium, video) as page:
         expect(page.locator("#rows .row")).to_have_count(2)

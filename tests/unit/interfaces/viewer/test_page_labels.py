@@ -1,6 +1,8 @@
 """Other programs' labels, later ranges of a video, names and the choice of exports, in a real browser."""
 
 import re
+import threading
+from types import SimpleNamespace
 
 import cv2
 import numpy as np
@@ -13,6 +15,7 @@ from everypoint.data.points.queries_csv import Place
 from everypoint.interfaces.viewer import beside, videos
 from everypoint.interfaces.viewer.document.items import point_items
 from everypoint.interfaces.viewer.opened import Marked, Opened
+from everypoint.trackers.preview import rated_of
 from tests.unit.interfaces.viewer import made, test_page
 from tests.unit.interfaces.viewer.test_page_study import answer, download
 
@@ -148,10 +151,13 @@ def test_wide_pixels_are_shown_wide_and_an_assumed_rate_is_named(visit, moving, 
 
 
 @pytest.mark.slow
-def test_drafts_of_many_labels_come_before_the_exact_tracker_listens(moving):
-    links, video = [], videos.find_videos(moving)[0]
-    made.OPENED.append(opened := Opened(video, 0, lambda _, link: links.append(link)))
+def test_drafts_of_many_labels_come_before_the_exact_tracker_answers(moving):
+    closed = threading.Event()
+    silent = SimpleNamespace(call=lambda *_: closed.wait() and [], close=closed.set)
+    made.OPENED.append(opened := Opened(videos.find_videos(moving)[0], 0, lambda _: silent))
     points = [[Place(t, 5 + n / 99 + 2 * t, 24) for t in range(made.FRAMES) if t != 6 or n] for n in range(1500)]
-    rows = opened.tracks.followed.rows(points, final=False)  # what the tracker is told of them is larger than a pipe
+    marked = [Marked(str(n), places) for n, places in enumerate(points)]
+    opened.tracks.news([(point, 0) for point in marked], 0, range(made.FRAMES), 0)
+    rows = rated_of(opened.tracks.track(marked))
     np.testing.assert_allclose(rows.tracks[:, 0, 0], 5 + 2 * np.arange(made.FRAMES), atol=0.1)
     assert rows.visible.all()

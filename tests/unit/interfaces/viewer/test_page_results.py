@@ -1,11 +1,13 @@
 """The results of a run in a real browser: its grid is corrected and hidden, and its presets are compared."""
 
 import numpy as np
+import pandas as pd
 import pytest
 from playwright.sync_api import expect
 
 from everypoint.base.artifacts.points import load_queries
 from everypoint.base.artifacts.stored_tracks import load_tracks, save_tracks
+from tests.browser import reload
 from tests.unit.interfaces.viewer import made, test_page
 from tests.unit.interfaces.viewer.test_page import at
 from tests.unit.interfaces.viewer.test_page_tracks import colour, drag
@@ -34,7 +36,7 @@ def test_a_correction_keeps_the_other_tracks_of_the_grid(visit, results):
     page.keyboard.press("End")
     drag(page, at(page, 3, 1), at(page, 20, 20))
     expect(page.locator("#rows .name")).to_have_text(["grid-1"])  # the page tracks no other point
-    page.reload()
+    reload(page)
     expect(page.locator("#rows .name")).to_have_text(["grid-1"])
     save(page)
     expect(page.locator("#message")).not_to_contain_text("instead")
@@ -47,11 +49,29 @@ def test_a_correction_keeps_the_other_tracks_of_the_grid(visit, results):
     assert corrections.places[0] == pytest.approx([11, 20, 20], abs=0.2)  # a pixel of the window is 0.1 px
 
 
+def test_all_tracks_of_a_preset_are_exported_as_its_panel_shows_them(visit, results):
+    page = visit(results)
+    page.keyboard.press("End")
+    drag(page, at(page, 3, 1), at(page, 20, 20))
+    expect(page.locator("#rows .name")).to_have_text(["grid-1"])
+    page.mouse.click(*at(page, 7, 1))
+    expect(page.locator("#chosen p")).to_contain_text("grid-3")
+    page.keyboard.press("Delete")
+    page.click("#export")
+    page.select_option("#which", "chain")  # which has no panel yet
+    with page.expect_download() as download:
+        page.click("#export-dialog .main")
+    last = pd.read_csv(download.value.path()).query("t == 11").set_index("id")
+    assert list(last.index) == [f"grid-{n}" for n in range(768) if n != 3]
+    assert last.loc["grid-1", ["x", "y"]].tolist() == pytest.approx([20, 20], abs=0.2)
+    assert last.loc["grid-2", ["x", "y"]].tolist() == [5, 1.25]
+
+
 def test_undo_gives_the_grid_back_and_save_tells_when_points_replace_it(visit, results):
     page = visit(results)
     drag(page, at(page, 3, 1), at(page, 20, 20))
     expect(page.locator("#save")).to_be_enabled()
-    page.reload()
+    reload(page)
     expect(page.locator("#rows .name")).to_have_text(["grid-1"])
     page.keyboard.press("Control+z")
     expect(page.locator("#save")).to_be_disabled()
@@ -88,7 +108,6 @@ def test_tracks_on_which_two_presets_disagree_are_counted_and_marked(visit, resu
 
     def is_marked():
         """Whether a red line passes between the two positions of the first track."""
-        page.evaluate("() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))")
         x, y = at(page, 10, 10.125)
         pixels = [colour(page, x + shift, y, "#panels figure canvas") for shift in (-1, 0, 1)]
         return any(red > 220 and max(green, blue) < 90 for red, green, blue, _ in pixels)

@@ -9,6 +9,7 @@ from playwright.sync_api import expect
 from everypoint.config.load import read_measure
 from everypoint.data.points.roles import roles_in
 from everypoint.data.points.table import open_points
+from tests.browser import reload, until
 from tests.unit.interfaces.viewer import made, test_page
 from tests.unit.interfaces.viewer.test_page_tracks import at, colour, drag
 
@@ -74,7 +75,7 @@ def test_from_body_parts_to_speeds_labels_and_the_next_video(visit, tmp_path, mo
     assert read_measure(tmp_path / "clip.measure.yaml")["angles"] == [
         list(roles_in(open_points(tmp_path / "clip.queries.csv")))
     ]
-    page.reload()
+    reload(page)
     expect(page.locator("#curves output")).to_have_text(values)
     expect(page.locator("#save")).to_be_disabled()
 
@@ -102,14 +103,14 @@ def test_a_surface_is_pinned_stabilised_and_exported(visit, tmp_path):
     page.click("#plane")
 
     def handle_at(x, y):
-        return any(colour(page, x, y)[:3] == [0x5E, 0xE6, 0xFF] for _ in range(5000))
+        until(page, lambda: colour(page, x, y)[:3] == [0x5E, 0xE6, 0xFF])
 
-    assert handle_at(30, 10)
+    handle_at(30, 10)
     drag(page, at(page, 30, 10), at(page, 36, 6))
     page.keyboard.press("End")
-    assert handle_at(58, 6)
+    handle_at(58, 6)
     page.select_option("#look", "still")
-    assert handle_at(36, 6)
+    handle_at(36, 6)
     pin = re.search(" to3 .*", download(page, "nuke-corner-pin").read_text())[0]
     assert list(map(float, re.findall(r"x12 ([\d.]+)", pin))) == pytest.approx([58, 42], abs=0.1)
 

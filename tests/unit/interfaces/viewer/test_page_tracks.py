@@ -7,10 +7,11 @@ import contextlib
 import pytest
 from playwright.sync_api import Page, expect
 
-from tests.browser import serving
+from tests.browser import drawn, reload, serving, until
 from tests.unit.interfaces.viewer import faked
 
 pytestmark = pytest.mark.slow
+IMPROVING = "Draft, improving …"
 
 
 @pytest.fixture
@@ -44,6 +45,7 @@ def at(page: Page, x: float, y: float) -> tuple[float, float]:
 
 def colour(page: Page, x: float, y: float, canvas: str = "#panels canvas") -> list[int]:
     """What the page shows at a pixel of the video, or at a position of another canvas."""
+    drawn(page)
     place = at(page, x, y) if canvas == "#panels canvas" else (x, y)
     script = """([selector, x, y]) => {
         const canvas = document.querySelector(selector);
@@ -68,10 +70,10 @@ def test_a_click_shows_a_draft_that_becomes_final(visit):
     page.mouse.click(*at(page, 20, 24))
     page.keyboard.press("ArrowRight")
     expect(chosen).to_have_text("point-1  22.0, 28.0  visible")  # a draft is 4 px too low
-    expect(left).to_have_text("Draft, final in 24 s")
+    expect(left).to_have_text(IMPROVING)
     server.finish(0, 5)
     expect(chosen).to_have_text("point-1  22.0, 24.0  visible")
-    expect(left).to_have_text("Draft, final in 12 s")
+    expect(left).to_have_text("Draft, 50 % final")
     page.keyboard.press("End")
     expect(chosen).to_have_text("point-1  42.0, 28.0  visible")
     server.finish(6, 11)
@@ -80,7 +82,9 @@ def test_a_click_shows_a_draft_that_becomes_final(visit):
     page.keyboard.press("Home")
     page.mouse.click(*at(page, 30, 10))
     expect(page.locator("#rows .row")).to_have_count(2)
-    assert [point["have"] for point in server.asked[-1]["points"]] == [3, 0]  # nothing is sent twice
+    until(page, lambda: len(server.asked[-1]["points"]) == 2)
+    first = next(asked for asked in server.asked if len(asked["points"]) == 2)
+    assert [point["have"] for point in first["points"]] == [3, 0]  # nothing is sent twice
 
 
 def test_the_longest_doubt_comes_first_at_its_end_towards_the_query(visit):
@@ -89,7 +93,7 @@ def test_the_longest_doubt_comes_first_at_its_end_towards_the_query(visit):
     page = visit(server)
     page.keyboard.press("End")
     page.mouse.click(*at(page, 40, 24))
-    expect(page.locator("#left")).to_have_text("Draft, final in 24 s")
+    expect(page.locator("#left")).to_have_text(IMPROVING)
     for x in (32, 22, 32):  # frames 7, 2, 7
         page.get_by_role("button", name="Next uncertain frame").click()
         expect(page.locator("#chosen p")).to_have_text(f"point-1  {x}.0, 28.0  visible, low confidence")
@@ -103,6 +107,7 @@ def test_holding_places_a_point_slowly_under_a_magnifier(visit):
     before = page.evaluate(picture)
     page.mouse.move(*at(page, 20, 24))
     page.mouse.down()
+    page.evaluate("() => new Promise((done) => setTimeout(done, 300))")  # timers of one length fire in their order
     page.wait_for_function(f"before => {picture} !== before", arg=before)
     page.mouse.move(*at(page, 28, 20))
     page.mouse.up()
@@ -118,7 +123,7 @@ def test_a_dragged_point_stays_where_it_was_put(visit):
     server.quiet = True
     drag(page, at(page, 22, 28), at(page, 40, 12))
     expect(page.locator("#chosen p")).to_have_text("point-1  40.0, 12.0  visible")
-    assert colour(page, 40, 12) != colour(page, 22, 28) == colour(page, 60, 40)
+    until(page, lambda: colour(page, 40, 12) != colour(page, 22, 28) == colour(page, 60, 40))
 
 
 def test_points_keep_their_colours_and_strength(visit):
@@ -198,11 +203,8 @@ def test_only_what_lies_between_the_in_and_out_points_is_played_and_tracked(visi
     page.keyboard.press("i")
     for _ in range(2):
         page.keyboard.press("ArrowRight")
-    with page.expect_request(
-        lambda asked: asked.url.endswith("/follow") and asked.post_data_json["first"] == 3
-    ) as asked:
-        page.keyboard.press("o")
-    assert asked.value.post_data_json["last"] == 5
+    page.keyboard.press("o")
+    until(page, lambda: any((asked["first"], asked["last"]) == (3, 5) for asked in server.asked))
     expect(page.locator("#whole")).to_have_text("3 to 5")
     number = page.locator("#number")
     page.evaluate("""() => {
@@ -236,11 +238,12 @@ def test_a_closed_page_opens_as_it_was(visit):
     page.mouse.click(*at(page, 50, 30))
     expect(page.locator("#rows .name")).to_have_text(["point-1", "point-3"])
     before = colour(page, 50, 30)
-    page.reload()
+    until(page, lambda: server.kept and server.kept["between"] == [1, 11])
+    reload(page)
     expect(page.locator("#rows .name")).to_have_text(["point-1", "point-3"])
     expect(page.locator("#number")).to_have_text("1 / 11")
     expect(page.locator("#whole")).to_have_text("1 to 11")
-    page.wait_for_function("!document.querySelector('#left').textContent.startsWith('Tracking')")
+    expect(page.locator("#left")).to_have_text(IMPROVING)
     assert colour(page, 50, 30) == before
     expect(page.locator("#save")).to_be_enabled()
 
@@ -249,11 +252,9 @@ def test_points_that_nobody_keeps_are_not_lost_without_a_question(visit):
     server = faked.Faked()
     server.keeping = False
     page = visit(server)
-    with page.expect_response(lambda answer: "changes" in (answer.request.post_data or "")):
-        page.mouse.click(*at(page, 10, 10))
-    page.evaluate("fetch('videos').then((answer) => answer.json())")  # now the page has read the first answer, too
+    page.mouse.click(*at(page, 10, 10))
     with page.expect_event("dialog") as question:
-        page.reload()
+        reload(page)
     assert question.value.type == "beforeunload"
     expect(page.locator("#chosen p")).to_contain_text("Click a point")
 
@@ -264,12 +265,11 @@ def test_a_damaged_file_of_points_costs_no_point_that_was_kept(visit):
     with page.expect_response(lambda answer: "changes" in (answer.request.post_data or "")):
         page.mouse.click(*at(page, 10, 10))
     server.damaged = True
-    page.reload()
+    reload(page)
     expect(page.locator("#message")).to_have_text("clip.queries.csv has no header.")
-    with page.expect_response(lambda answer: "changes" in (answer.request.post_data or "")):
-        page.mouse.click(*at(page, 30, 30))
+    page.mouse.click(*at(page, 30, 30))
     server.damaged = False
-    page.reload()
+    reload(page)
     expect(page.locator("#rows .name")).to_have_text(["point-1", "point-2"])
 
 
@@ -282,6 +282,43 @@ def test_final_tracks_are_asked_for_again_when_objects_have_been_followed(visit)
     expect(page.locator("#chosen p")).to_have_text("point-1  42.0, 24.0  visible")
     server.speed, server.followed = 1, 1
     expect(page.locator("#chosen p")).to_have_text("point-1  31.0, 24.0  visible")
+
+
+def test_cuts_are_shown_once_they_are_known_and_tracks_are_asked_for_again(visit):
+    server = faked.Faked()
+    server.finish(0, 11)
+    page = visit(server)
+    page.mouse.click(*at(page, 20, 24))
+    page.keyboard.press("ArrowRight")
+    expect(page.locator("#chosen p")).to_have_text("point-1  22.0, 24.0  visible")
+    expect(page.locator("#left")).to_be_empty()
+    asked, server.cuts = len(server.asked), [6]
+    box = page.locator("#area").bounding_box()
+    red = [0xFF, 0x7B, 0x72, 255]
+    until(page, lambda: colour(page, box["x"] + box["width"] / 2, box["y"] + 1, "#area") == red)
+    until(page, lambda: len(server.asked) > asked)
+    expect(page.locator("#cut")).to_be_hidden()
+    page.locator("#frame").fill("6")
+    expect(page.locator("#cut")).to_be_visible()
+
+
+@pytest.mark.parametrize("how", ["drag", "click"])
+def test_a_point_outside_the_picture_is_placed_in_it(visit, how):
+    server = faked.Faked()
+    server.finish(0, 11)
+    page = visit(server)
+    chosen = page.locator("#chosen p")
+    page.mouse.click(*at(page, 60, 24))
+    page.locator("#frame").fill("4" if how == "drag" else "11")  # beside the picture, or beyond the window
+    expect(chosen).to_have_text(f"point-1  {68 if how == 'drag' else 82}.0, 24.0  occluded")
+    if how == "drag":
+        drag(page, at(page, 68, 24), at(page, 30, 10))
+    else:
+        page.get_by_role("button", name="Place here").click()
+        expect(chosen).to_contain_text("Click where point-1 is")
+        page.mouse.click(*at(page, 30, 10))
+    expect(chosen).to_have_text("point-1  30.0, 10.0  visible")
+    expect(page.locator("#rows .name")).to_have_text(["point-1"])
 
 
 def test_an_edit_arrives_once_the_connection_is_back(visit):
@@ -305,7 +342,7 @@ def test_an_edit_arrives_once_the_connection_is_back(visit):
 def test_edits_are_refused_while_the_server_is_stopped_or_has_another_address(visit, answer):
     page = visit(faked.Faked())
     page.mouse.click(*at(page, 20, 24))
-    expect(page.locator("#left")).to_contain_text("final in")
+    expect(page.locator("#left")).to_have_text(IMPROVING)
     page.route("**/document", answer)
     expect(page.locator("#offline")).to_be_visible()
     page.keyboard.press("Delete")
@@ -346,9 +383,9 @@ def test_an_export_shows_that_it_is_being_made(visit):
     server = faked.Faked()
     page = visit(server)
     page.mouse.click(*at(page, 10, 10))
-    expect(page.locator("#left")).to_have_text("Draft, final in 24 s")
+    expect(page.locator("#left")).to_have_text(IMPROVING)
     page.keyboard.press("e")
-    expect(page.locator("#note")).to_have_text("Some frames are still a draft. All are final in 24 s.")
+    expect(page.locator("#note")).to_have_text("Some frames are still a draft. The export waits until they are final.")
     page.click("#export-dialog .main")
     expect(page.locator("#tasks")).to_contain_text("Exporting")
     with page.expect_download() as download:

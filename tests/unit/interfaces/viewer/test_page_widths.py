@@ -23,7 +23,7 @@ def test_every_button_is_whole_and_the_picture_does_not_jump(visit, request, wid
     controls, picture = page.locator(":is(header, #chosen) :is(button, select)"), page.locator("#panels")
     before = picture.bounding_box()
     page.mouse.click(*at(page, 20, 24))
-    expect(page.locator("#left")).to_have_text("Draft, final in 24 s")
+    expect(page.locator("#left")).to_have_text("Draft, improving …")
     page.keyboard.press("ArrowRight")
     page.keyboard.press("o")
     expect(page.locator("#whole")).to_be_visible()

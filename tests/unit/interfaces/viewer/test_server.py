@@ -157,8 +157,8 @@ def test_every_answer_forbids_other_scripts_and_frames(results):
 
 def test_values_that_do_not_fit_are_refused(results):
     browser = client(results)
-    for body in ("", "[]x", '[{"id": "a"}]', '[{"id": "", "places": []}]', '[{"id": "a", "places": [{"t": -1}]}]'):
-        answer = browser.post("videos/0/python", content=body)
+    for points in ("", "[]x", '[{"id": "a"}]', '[{"id": "", "places": []}]', '[{"id": "a", "places": [{"t": -1}]}]'):
+        answer = browser.post("videos/0/python", content=f'{{"points": {points}}}')
         assert answer.status_code == 400
         assert "reload" in answer.json()["error"]
 
@@ -378,5 +378,5 @@ def test_the_python_code_gives_the_same_tracks(tmp_path, point, monkeypatch):
     video = made.make_video(tmp_path / 'it\'s <a> "clip"')
     browser = client(video)
     names: dict = {}
-    exec(browser.post("videos/0/python", json=[point]).text, names)
+    exec(browser.post("videos/0/python", json={"points": [point]}).text, names)
     assert np.abs(names["tracks"].xy[:, 0] - on_screen(browser, point)).max() < 0.002

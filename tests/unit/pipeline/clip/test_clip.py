@@ -100,8 +100,13 @@ def test_the_modes_of_the_caller_change_nothing_and_stay(name):
 
 @pytest.mark.slow
 def test_the_viewer_agrees_with_python_on_a_video_without_results(folder, monkeypatch, request):
-    """Holding moves every position here, so that no path can leave it out unnoticed."""
-    monkeypatch.setattr(everypoint.Objects, "hold", lambda self, of: replace(self.label(of), xy=of.xy + 1))
+    """Holding moves every position of a point on an object here, so that no path can leave it out unnoticed."""
+
+    def hold(objects, tracks):
+        tracks = objects.label(tracks)
+        return replace(tracks, xy=tracks.xy + (tracks.objects != "")[:, None])
+
+    monkeypatch.setattr(everypoint.Objects, "hold", hold)
     opened = Opened(find_videos(folder, FramesOptions(**FRAMES))[0], 0, in_a_thread)
     request.addfinalizer(opened.close)
     opened.work.document.edit([("car", None, *object_items([Mark("car", 1, *BOX[1:3], True, *BOX[3:])]))])

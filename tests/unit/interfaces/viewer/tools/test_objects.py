@@ -15,6 +15,7 @@ from everypoint.applications.segmentation.prompts import Mark, read_marks
 from everypoint.config.sections import FramesOptions
 from everypoint.interfaces.viewer import tasks, videos
 from everypoint.interfaces.viewer.tools import masks, objects
+from tests.browser import reload, until
 from tests.unit.applications.segmentation.made import BALL, BODY, ByColour, car, overlap, saved, scene
 from tests.unit.data.video.player import play
 from tests.unit.interfaces.viewer import made, test_page
@@ -79,12 +80,7 @@ def test_objects_are_clicked_corrected_saved_and_filled(visit, video):
             const canvas = document.querySelector("#panels canvas"), box = canvas.getBoundingClientRect();
             const found = canvas.getContext("2d").getImageData(x - box.x + 12, y - box.y, 1, 1).data;
             return colour.some((value, k) => Math.abs(value - found[k]) > 30) === on; })"""
-        for _ in range(300):  # each look takes a frame of the browser
-            if page.evaluate(
-                f"async (wanted) => {{ await new Promise(requestAnimationFrame); return ({tinted})(wanted); }}", wanted
-            ):
-                return
-        pytest.fail("other pixels are tinted")
+        until(page, lambda: page.evaluate(tinted, wanted))
 
     page.click("#object")
     expect(page.locator("#chosen p")).to_contain_text("Click an object")
@@ -148,7 +144,7 @@ def test_two_tabs_and_an_editor_share_the_objects(visit, video, request):
     two.click("#object-new")
     two.mouse.click(*at(two, 12, 40))
     expect(one.locator("#rows .name")).to_have_text(["car", "Object 2"])
-    two.reload()  # unsaved objects are shown, and can be saved
+    reload(two)  # unsaved objects are shown, and can be saved
     expect(two.locator("#rows .name")).to_have_text(["car", "Object 2"])
     two.click("#save")
     expect(two.locator("#message")).to_contain_text("Saved")

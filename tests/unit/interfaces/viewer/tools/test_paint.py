@@ -14,6 +14,7 @@ from everypoint.config.presets import load_preset
 from everypoint.config.user import Config
 from everypoint.data.video.masks import encoded
 from everypoint.interfaces.viewer.tools import painting
+from tests.browser import reload
 from tests.unit.applications.segmentation.made import saved
 from tests.unit.interfaces.viewer import made, test_page
 from tests.unit.interfaces.viewer.test_page import at
@@ -113,7 +114,7 @@ def test_undo_takes_back_the_move_of_a_logo_also_after_a_reload(visit, video, mo
     expect(page.locator("#paint-shading")).to_have_attribute("aria-pressed", "false")
     drag(page, at(page, 14, 14), at(page, 40, 40))
     expect(page.locator("#message")).to_contain_text("folded")
-    page.reload()
+    reload(page)
     page.click("#rows .paint .name")
     drag(page, at(page, 17, 23), at(page, 37, 28))
     for corner in ((34, 19), (14, 14)):
@@ -121,7 +122,7 @@ def test_undo_takes_back_the_move_of_a_logo_also_after_a_reload(visit, video, mo
         expect(page.locator("#save")).to_be_disabled()
         (layer,) = json.loads((video.with_name("clip.paint") / "layers.json").read_text())["layers"]
         assert layer["corners"][0] == pytest.approx(corner, abs=0.2)
-        page.reload()
+        reload(page)
         expect(page.locator("#rows .name")).to_have_text(["red", "point-1"])
         page.keyboard.press("Control+z")
     expect(page.locator("#rows .name")).to_have_text(["point-1"])
