@@ -8,6 +8,7 @@ from typing import Annotated, Any
 from pydantic import Field, NonNegativeInt, PositiveInt, ValidationError, ValidatorFunctionWrapHandler, WrapValidator
 
 from everypoint.config.base import Added, Options
+from everypoint.config.sources import refuse_address
 
 USUAL_SIZE = 200  # clips per shard that messages recommend
 
@@ -25,6 +26,9 @@ class ClipRow(Options):
 
 def _explained(value: Any, validate: ValidatorFunctionWrapHandler) -> Any:
     """Validate ``videos``. A mistake gets one message, instead of one for each type that the value could have."""
+    for item in value if isinstance(value, (list, tuple)) else [value]:
+        for path in item.values() if isinstance(item, Mapping) else [item]:
+            refuse_address(path)  # before any message or file can repeat it
     if not isinstance(value, (list, tuple)):
         if not isinstance(value, str | None):
             raise ValueError("it should be text, or a list of clips")

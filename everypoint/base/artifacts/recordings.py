@@ -17,16 +17,22 @@ import numpy as np
 from everypoint.base.artifacts.memory import free_memory
 from everypoint.errors import InputError, ResourceError, shown
 
-PART_NAME = re.compile(r"tracks-([0-9]{4,})\.npz")
+PART_NAME = re.compile(r"tracks-([0-9]{4,})(?:-([0-9]{4,}))?\.npz")  # a whole file, or a segment of an unfinished one
 BYTES_PER_POSITION = 17
 
 Arrays = dict[str, Any]
 
 
 def part_files(folder: str | os.PathLike[str]) -> list[Path]:
-    """The files of a recording in their order; none if this is not the folder of one."""
+    """The files of a recording in their order; none if this is not the folder of one.
+
+    Where a crash has prevented a file, its segments take its place.
+    """
     matches = filter(None, (PART_NAME.fullmatch(path.name) for path in Path(folder).glob("tracks-*.npz")))
-    return [Path(folder, match[0]) for match in sorted(matches, key=lambda match: int(match[1]))]
+    names = {(int(match[1]), int(match[2] or 0)): match[0] for match in matches}
+    return [
+        Path(folder, names[file, segment]) for file, segment in sorted(names) if not segment or (file, 0) not in names
+    ]
 
 
 def join_parts(parts: Sequence[Arrays], folder: Path) -> Arrays:

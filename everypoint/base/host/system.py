@@ -137,6 +137,16 @@ def patiently(action: Callable[..., Any], *arguments: Any) -> Any:
     return action(*arguments)
 
 
+def hide_argument(argument: str, variable: str) -> None:
+    """Start this command again with ``env:VARIABLE`` in place of an argument, which other users could read in ``ps``.
+
+    Windows shows a command line only to its own user and to administrators.
+    """
+    if not WINDOWS and argument in sys.orig_argv[1:]:
+        words = [f"env:{variable}" if word == argument else word for word in sys.orig_argv[1:]]
+        os.execve(sys.executable, [sys.executable, *words], os.environ | {variable: argument})
+
+
 def speak_utf8() -> None:
     """Make this command and its children read and print UTF-8, where the locale would garble names and titles."""
     if sys.flags.ignore_environment:

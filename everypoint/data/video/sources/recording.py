@@ -10,6 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, TypeGuard, cast
 
+from everypoint.config.sources import refuse_address
 from everypoint.data.video.sources.beside import Beside
 from everypoint.data.video.sources.discover import Entry, only_entry
 from everypoint.data.video.sources.names import safe_name
@@ -57,6 +58,8 @@ def is_recording(video: object) -> TypeGuard[Paths]:
 
 def entry_at(video: str | os.PathLike[str] | Paths) -> Entry:
     """The video at a path, or the recording in several."""
+    for path in [video] if isinstance(video, (str, os.PathLike)) else video:
+        refuse_address(path)
     return only_entry(Path(video)) if isinstance(video, (str, os.PathLike)) else joined_entry(video)
 
 

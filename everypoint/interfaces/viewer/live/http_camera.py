@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import http.client
 import logging
-import re
 import ssl
 from collections.abc import Iterator
 
@@ -16,10 +15,6 @@ from everypoint.interfaces.viewer.live.base import LoginError
 
 MAX_REDIRECTS = 5
 CHECK_ADDRESS = "check the address"
-_SCHEME = re.compile(r",\s*(?=(?:basic|digest|bearer|negotiate|ntlm)(?:\s+[^\s=]|\s*$))", re.IGNORECASE)
-_ALGORITHM = re.compile(r'algorithm\s*=\s*"?([\w-]+)', re.IGNORECASE)
-_SUPPORTED = re.compile(r"(MD5|SHA-256)(-sess)?", re.IGNORECASE)
-_STALE = re.compile(r'stale\s*=\s*"?true', re.IGNORECASE)
 
 Login = tuple[str, str]  # user and password
 
@@ -75,36 +70,26 @@ def _followed(client: httpx2.Client, request: httpx2.Request, login: Login | Non
 
 
 def _logged_in(client: httpx2.Client, refusal: httpx2.Response, login: Login | None, what: str) -> httpx2.Response:
-    """Answer a challenge once, because cameras lock an account after a few failures. An expired nonce is no failure."""
+    """Answer a challenge. httpx2 sends the login once, as it must: cameras lock an account after a few failures."""
     if login is None:
         raise LoginError(
             what, "it asks for a user and a password", "write its address as http://USER:PASSWORD@HOST/PATH"
         )
-    for _ in range(2):
-        response = client.send(_authorised(client, refusal, login, what), stream=True)
-        if response.status_code not in (401, 403):
-            return response
+    offered = {header.partition(" ")[0].lower() for header in refusal.headers.get_list("WWW-Authenticate")}
+    unsupported = "its kind of login is not supported", "set it to Basic, or to Digest with MD5 or SHA-256"
+    if not offered & {"digest", "basic"}:
+        raise LoginError(what, *unsupported)
+    auth = httpx2.DigestAuth(*login) if "digest" in offered else httpx2.BasicAuth(*login)
+    try:
+        response = client.send(client.build_request("GET", refusal.request.url), auth=auth, stream=True)
+    except (httpx2.ProtocolError, NotImplementedError) as error:
+        if isinstance(error, httpx2.RemoteProtocolError):  # the connection has broken
+            raise
+        raise LoginError(what, *unsupported) from None
+    if response.status_code in (401, 403):
         response.close()
-        refusal = response
-        if not _STALE.search(response.headers.get("WWW-Authenticate", "")):
-            break
-    raise LoginError(what, _status_text(refusal), "check the user and the password")
-
-
-def _authorised(client: httpx2.Client, refusal: httpx2.Response, login: Login, what: str) -> httpx2.Request:
-    """The request that answers the first supported Digest challenge (RFC 7616, section 3.7), or else Basic."""
-    request = client.build_request("GET", refusal.request.url)
-    headers = refusal.headers.get_list("WWW-Authenticate")
-    challenges = [challenge.strip(", ") for header in headers for challenge in _SCHEME.split(header)]
-    for challenge in challenges:
-        algorithm = _ALGORITHM.search(challenge)
-        if challenge.lower().startswith("digest ") and (not algorithm or _SUPPORTED.fullmatch(algorithm[1])):
-            flow = httpx2.DigestAuth(*login).auth_flow(request)  # by itself it would take the first one of all
-            next(flow)
-            return flow.send(httpx2.Response(401, headers={"WWW-Authenticate": challenge}, request=request))
-    if any(challenge.lower().startswith("basic") for challenge in challenges):
-        return next(httpx2.BasicAuth(*login).auth_flow(request))
-    raise LoginError(what, "its kind of login is not supported", "set it to Basic, or to Digest with MD5 or SHA-256")
+        raise LoginError(what, _status_text(response), "check the user and the password")
+    return response
 
 
 def _status_text(response: httpx2.Response) -> str:

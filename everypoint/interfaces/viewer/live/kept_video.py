@@ -35,7 +35,8 @@ class KeptVideo:
         self._path, self.first = path, first
         self._meta = endless_video(path.stem, fps, first.image.shape)
         self._frames: queue.SimpleQueue[Frame | None] = queue.SimpleQueue()
-        self._queries: dict[str, list[Place]] = {}
+        self._final: dict[str, list[Place]] = {}  # the queries of complete files
+        self._saved: dict[str, list[Place]] = {}  # and those of later segments
         self._repeated = 0
         self.error: EverypointError | None = None
         self._thread = threading.Thread(target=self._encode, args=[aspect], daemon=True)
@@ -46,21 +47,28 @@ class KeptVideo:
         is_behind = self._frames.qsize() * frame.image.nbytes > BACKLOG_BYTES
         self._frames.put(frame._replace(image=NO_IMAGE) if is_behind else frame)
 
-    def add_queries(self, tracks: Tracks) -> None:
-        """Take the queries of the points that are visible for the first time in this file of the recording."""
+    def add_queries(self, tracks: Tracks, *, final: bool) -> None:
+        """Save the queries of the points that are visible for the first time in these tracks.
+
+        Those of a ``final`` file replace those of its segments, which miss late clicks and restarts.
+        """
         size = self._meta.size
         xy = scale_raster(tracks.queries[:, 1:], tracks.frame_size, size).clip(0, size[::-1])
         numbers = tracks.source_frames[tracks.queries[:, 0].astype(int)]
-        for n in np.flatnonzero(tracks.visible.any(0)):
-            self._queries.setdefault(str(tracks.query_ids[n]), [Place(int(numbers[n]), *xy[n].tolist())])
+        known = self._final if final else self._saved
+        shown = {str(tracks.query_ids[n]): n for n in np.flatnonzero(tracks.visible.any(0))}
+        new = {name: [Place(int(numbers[n]), *xy[n].tolist())] for name, n in shown.items() if name not in known}
+        if new:
+            write_tracks(self._path.with_suffix(".queries.csv"), self._meta, new)
+        self._saved |= new
+        self._final |= new if final else {}
 
     def close(self) -> None:
-        """Finish both files. Raises :class:`ResourceError` if one cannot be written."""
+        """Finish the video. Raises :class:`ResourceError` if it cannot be written."""
         self._frames.put(None)
         self._thread.join()
         if self.error:
             raise self.error
-        write_tracks(self._path.with_suffix(".queries.csv"), self._meta, self._queries)
         if self._repeated:
             logger.warning(
                 "this machine was too slow for the video, so %d frames repeat the one before", self._repeated

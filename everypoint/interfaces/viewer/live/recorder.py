@@ -1,4 +1,7 @@
-"""Records live tracks as files like ``tracks.npz``. Long recordings are split, so that memory stays bounded."""
+"""Records live tracks as files like ``tracks.npz``. Long recordings are split, so that memory stays bounded.
+
+Until a file is complete, its frames are also saved in short segments, so that a crash loses only the last one.
+"""
 
 from __future__ import annotations
 
@@ -21,6 +24,7 @@ from everypoint.interfaces.viewer.live.kept_video import KeptVideo
 from everypoint.stream import Positions
 
 PART_FRAMES, PART_POSITIONS = 18_000, 2_000_000  # either ends a file: ten minutes at 30 frames per second, or 34 MB
+SEGMENT_SECONDS = 2.0
 
 
 class Part:
@@ -92,7 +96,8 @@ class Recorder:
         self.is_recording, self.status = False, ""
         self._folder: Path | None = None
         self._part: Part | None = None
-        self._files = 0
+        self._segment: Part | None = None  # the end of that part, which is in no file yet
+        self._files, self._segments = 0, list[Path]()
         self._lock = threading.RLock()
 
     def start(self) -> None:
@@ -113,30 +118,34 @@ class Recorder:
             if self._part is None and self.keeps_video:
                 path, aspect = self._folder / f"{self._folder.name}.mp4", self._meta.get("pixel_aspect", 1)
                 self._video = KeptVideo(path, frame, self._source.fps, aspect)
+            self.is_recording = False  # in case saving fails
             if self._part and (self._part.is_full or self._part.size != size):
-                self.is_recording = False  # in case saving fails
                 self._save()
-                self.is_recording = True
+            elif self._segment and frame.seconds - self._segment.times[0] >= SEGMENT_SECONDS:
+                self._save_segment(self._folder, self._segment)
+            self.is_recording = True
             self._part = self._part or Part(frame.number - len(skipped), size)
+            self._segment = self._segment or Part(frame.number - len(skipped), size)
             for each in (*skipped, frame):
                 self._part.append(each)
+                self._segment.append(each)
                 if self._video:
                     self._video.add(each)
-            self._part.put(frame.number, positions, names)
+            self.add_points(frame.number, positions, names)
             if self._video and self._video.error:
                 self.stop()
 
     def add_points(self, number: int, positions: Positions, names: Sequence[str]) -> None:
         """Add new points to a frame that has been appended already."""
         with self._lock:
-            if self.is_recording and self._part:
-                self._part.put(number, positions, names)
+            for part in self._open_parts:
+                part.put(number, positions, names)
 
     def restart(self, ids: Sequence[int]) -> None:
         """Make the last frame the query frame of some points."""
         with self._lock:
-            if self.is_recording and self._part:
-                self._part.restarts |= dict.fromkeys(ids, len(self._part.times) - 1)
+            for part in self._open_parts:
+                part.restarts |= dict.fromkeys(ids, len(part.times) - 1)
 
     def stop(self) -> None:
         """Save the rest of the recording, if there is one, and print where it is."""
@@ -156,18 +165,37 @@ class Recorder:
                 folder.rmdir()  # if it is empty
             print(self.status, flush=True)  # noqa: T201
 
+    @property
+    def _open_parts(self) -> list[Part]:
+        return [part for part in (self._part, self._segment) if part and self.is_recording]
+
     def _save(self) -> None:
+        """Write the current file, which replaces its segments."""
         if self._folder and self._part and self._part.names:
-            status, self.status = (
-                self.status,
-                "The last tracks are not saved yet; Ctrl-C or the next recording tries again",
-            )
-            tracks = self._part.tracks(self._source.fps, self._meta, self._video.first if self._video else None)
-            save_tracks(self._folder / f"tracks-{self._files + 1:04d}.npz", tracks)
+            tracks = self._write(self._folder / f"tracks-{self._files + 1:04d}.npz", self._part)
             if self._video:
-                self._video.add_queries(tracks)
-            self._files, self.status = self._files + 1, status
-        self._part = None
+                self._video.add_queries(tracks, final=True)
+            self._files += 1
+        for segment in self._segments:
+            with contextlib.suppress(OSError):  # readers ignore it now
+                segment.unlink()
+        self._part, self._segment, self._segments = None, None, []
+
+    def _save_segment(self, folder: Path, segment: Part) -> None:
+        if segment.names:
+            path = folder / f"tracks-{self._files + 1:04d}-{len(self._segments) + 1:04d}.npz"
+            tracks = self._write(path, segment)
+            self._segments.append(path)
+            if self._video:
+                self._video.add_queries(tracks, final=False)
+        self._segment = None
+
+    def _write(self, path: Path, part: Part) -> Tracks:
+        status, self.status = self.status, "The last tracks are not saved yet; Ctrl-C or the next recording tries again"
+        tracks = part.tracks(self._source.fps, self._meta, self._video.first if self._video else None)
+        save_tracks(path, tracks)
+        self.status = status
+        return tracks
 
 
 def _new_folder(parent: Path, name: str) -> Path:

@@ -19,6 +19,7 @@ from everypoint.interfaces.viewer.live.playback import Playback
 from everypoint.interfaces.viewer.serving import shown_frames
 
 MAX_CAMERA_NUMBER = 9999  # OpenCV takes the hundreds for a back-end
+BEGIN_ADDRESS = "begin an address with rtsp:// or http://"
 STANDARD_INPUT = ("-", "/dev/stdin")
 APPLIES_TO = {
     **dict.fromkeys(("start", "max_frames", "paused", "loop"), ("files",)),
@@ -35,7 +36,7 @@ def open_source(arguments: argparse.Namespace, default_patience: float) -> Sourc
     if variable := re.fullmatch(r"env:(\w+)", name):
         name = os.environ.get(variable[1], "")
         if "://" not in name:
-            raise InputError(f"the environment variable {variable[1]} contains no address")
+            raise InputError(f"the environment variable {variable[1]} contains no address", cure=BEGIN_ADDRESS)
     if "://" in name:
         _check_options(arguments, "addresses")
         return NetworkSource(name, arguments.fps, patience)
@@ -59,7 +60,7 @@ def camera_device(name: str) -> int | Path | None:
         return int(name)
     if not (path := Path(name)).exists():
         if re.search(r"..:.*@|\?.*=", name):  # a mistyped address, whose password must not be shown
-            raise InputError("the source is no file", cure="begin an address with rtsp:// or http://")
+            raise InputError("the source is no file", cure=BEGIN_ADDRESS)
         raise InputError(f"{shown(path)} does not exist", cure="name a video, or a camera by its number, such as 0")
     return path if path.is_char_device() else None
 

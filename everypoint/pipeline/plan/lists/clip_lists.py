@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from everypoint.config.sources import ListOptions
+from everypoint.config.sources import ListOptions, refuse_address
 from everypoint.data.points.table import SEPARATORS, Sheet, Table, plain
 from everypoint.data.video.paths import VIDEO_SUFFIXES, bytes_of
 from everypoint.data.video.sources.beside import TABLES, WORKBOOKS, labels_advice
@@ -82,6 +82,8 @@ def read_list(file: Path, options: ListOptions) -> list[Row]:
     rows = list(_rows_in(file, options))
     if not rows:
         raise _empty(file)
+    for row in rows:
+        refuse_address(row.path, f"the path in {row.where}")
     sample = rows[:: max(1, len(rows) // SAMPLED_ROWS)]
     base = max((str(file.parent), os.curdir), key=lambda base: sum(_is_there(row, base) for row in sample))
     return [
@@ -223,6 +225,8 @@ def _plain_rows(sheet: Sheet) -> Iterator[Row]:
     """The paths of a list without a header. Lines above the first path are titles."""
     lines = [(number, text.strip()) for number, text in enumerate(sheet.lines(), 1)]
     lines = [(number, text) for number, text in lines if text.strip(SEPARATORS + '" ') and not text.startswith("#")]
+    for number, text in lines:  # it would be shown as a title
+        refuse_address(text, f"line {number} of {sheet.name}")
     paths = [(number, *_path_in(text, sheet)) for number, text in lines]
     first = next((index for index, (_, path, more) in enumerate(paths) if len(more) > 1 or _is_clip(path, sheet)), 0)
     if first:

@@ -36,7 +36,7 @@ def body(layout, images=JPEGS):
 class DigestCamera(MjpegCamera):
     """Verifies responses as in RFC 7616, and notes for each login whether it was right."""
 
-    challenges, layout, password, stale_logins = (DIGEST + "MD5",), "boundary last", PASSWORD, 0
+    challenges, layout, password = (DIGEST + "MD5",), "boundary last", PASSWORD
 
     def __init__(self, **settings):
         super().__init__(JPEGS)
@@ -45,15 +45,14 @@ class DigestCamera(MjpegCamera):
     def answer(self, request, send):
         if header := re.search("(?im)^authorization: Digest (.*)", request):
             self.logins.append(self._is_right(dict(re.findall(r'(\w+)="?([^",\s]*)', header[1])), request.split()[1]))
-        is_stale = header and len(self.logins) <= self.stale_logins
         if request.startswith("GET /moved"):
             send(b"HTTP/1.0 302 Found\r\nLocation: /stream\r\n\r\n")
-        elif header and self.logins[-1] and not is_stale:
+        elif header and self.logins[-1]:
             send(
                 b"HTTP/1.0 200 OK\r\nContent-Type: multipart/x-mixed-replace;boundary=frame\r\n\r\n" + body(self.layout)
             )
         else:
-            offers = "".join(f"WWW-Authenticate: {one}{', stale=TRUE' * bool(is_stale)}\r\n" for one in self.challenges)
+            offers = "".join(f"WWW-Authenticate: {one}\r\n" for one in self.challenges)
             send(f"HTTP/1.0 401 Unauthorized\r\n{offers}\r\n".encode())
         raise ConnectionAbortedError
 
@@ -92,9 +91,8 @@ def test_an_image_without_its_end_does_not_swallow_the_next():
     "settings",
     [
         {"challenges": [DIGEST + "SHA-256"], "layout": "image/jpg"},
-        {"challenges": ['Basic realm="camera"', DIGEST + "SHA-512-256", DIGEST + "MD5"], "layout": "charset"},
+        {"challenges": ['Basic realm="camera"', DIGEST + "MD5", DIGEST + "SHA-512-256"], "layout": "charset"},
         {"challenges": [f'{DIGEST}SHA-256, {DIGEST}MD5, Basic realm="camera"'], "layout": "no type, wrong length"},
-        {"stale_logins": 1},
     ],
 )
 def test_frames_arrive_after_a_redirect_and_a_login(settings, caplog):
@@ -121,8 +119,9 @@ def test_a_wrong_password_is_sent_once_also_when_reconnecting(monkeypatch):
 def test_messages_name_the_cause():
     with DigestCamera() as camera:
         assert "asks for a user and a password" in watch(f"http://127.0.0.1:{camera.port}/")[1]
-    with DigestCamera(challenges=["NTLM"]) as camera:
-        assert "kind of login is not supported" in watch(camera.address)[1]
+    for challenge in ("NTLM", DIGEST + "SHA-512-256"):
+        with DigestCamera(challenges=[challenge]) as camera:
+            assert "kind of login is not supported" in watch(camera.address)[1]
 
 
 @pytest.mark.slow
