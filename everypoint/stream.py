@@ -18,6 +18,7 @@ from everypoint.config.presets import load_preset
 from everypoint.config.tracking.stream import HISTORY_FRAMES, MAX_POINTS, StreamOptions
 from everypoint.data.points.python_tables import TABLE_NAME, csv_of
 from everypoint.data.points.table import NAMES, Sheet
+from everypoint.data.points.visibility import Status, Visibility
 from everypoint.data.video.decoding.pixels import check_pixels, size_text
 from everypoint.data.video.masks import Picture, foreground
 from everypoint.errors import ConfigError, InputError
@@ -231,6 +232,9 @@ def _checked_points(xy: Any, size: tuple[int, int]) -> np.ndarray:
             raise InputError(
                 "a table of points needs the columns x and y, and no frames", cure="use the argument frame"
             )
+        visibility = Visibility(table)
+        if marked := [line for line, cells in table.rows() if visibility.of(cells, line) != Status.VISIBLE]:
+            raise table.wrong(marked[0], "its point is occluded, absent or unsure", "add only visible points")
         xy = [[cells[table.columns[axis]] for axis in "xy"] for _, cells in table.rows()]
     try:
         points = np.array(to_numpy(xy), np.float32, ndmin=2)

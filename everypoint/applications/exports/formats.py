@@ -59,10 +59,12 @@ def nuke(tracks: Tracks, column: int, first: int = 1) -> str:
 def save_tapvid(path: str | os.PathLike[str], tracks: Tracks) -> None:
     """Write arrays as in TAP-Vid: ``points`` float32 [N, T, 2], (x, y) divided by (W, H), and ``occluded`` bool [N, T].
 
-    ``query_points`` [N, 3] are (t, y, x) in pixels, as TAP-Vid's evaluation expects them.
+    ``query_points`` [N, 3] are (t, y, x) in pixels, as TAP-Vid's evaluation expects them. ``source_frames`` [T] is
+    added if the frames are not the first T of the video.
     """
     height, width = tracks.frame_size
     points = tracks.xy.astype(np.float64) / (width, height)
+    frames = tracks.source_frames
     atomic.save_npz(
         path,
         points=np.ascontiguousarray(points.swapaxes(0, 1), np.float32),
@@ -70,6 +72,7 @@ def save_tapvid(path: str | os.PathLike[str], tracks: Tracks) -> None:
         query_points=np.ascontiguousarray(tracks.queries[:, [0, 2, 1]], np.float32),
         query_ids=np.asarray(tracks.query_ids, np.str_),
         frame_size=np.array(tracks.frame_size, np.int64),
+        **({"source_frames": frames} if frames[-1] >= len(frames) else {}),
     )
 
 

@@ -53,6 +53,7 @@ class Measures:
     """
 
     def __init__(self, tracks: Tracks, options: MeasureOptions) -> None:
+        options.check_fits(tracks.frame_size)
         self._tracks, self._options = tracks, options
         self._columns = {str(name): n for n, name in enumerate(tracks.query_ids)}
         self.time = seconds(tracks, options.capture_fps)

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from typing import Annotated, Literal, Self
 
-from pydantic import Field, FiniteFloat, model_validator
+from pydantic import Field, FiniteFloat, PositiveInt, model_validator
 
-from everypoint.config.base import Options
+from everypoint.config.base import Added, Options
+from everypoint.errors import ConfigError
 
 Positive = Annotated[FiniteFloat, Field(gt=0)]
 Pixel = tuple[FiniteFloat, FiniteFloat]
 Id = Annotated[str, Field(coerce_numbers_to_str=True)]
+MAX_CENTRE_OFFSET = 0.125  # of each side; calibrations of uncropped frames stay within about 0.05
 
 
 class Scale(Options):
@@ -39,6 +41,14 @@ class Scale(Options):
                 raise ValueError("no shape has these sides and this diagonal")
         return self
 
+    def check_fits(self, size: tuple[int, int]) -> None:
+        """Raise :class:`ConfigError` if a point lies outside frames of this size (H, W)."""
+        height, width = size
+        for x, y in self.points:
+            if not (0 <= x <= width and 0 <= y <= height):
+                why = f"its point ({x:g}, {y:g}) lies outside the frame of {width}x{height} pixels"
+                raise ConfigError("the scale does not fit the video", why, "set it again on a video of this size")
+
 
 class Lens(Options):
     """A lens as OpenCV's calibrateCamera describes it, at the size of the original frames."""
@@ -46,6 +56,19 @@ class Lens(Options):
     focal: tuple[Positive, Positive] = Field(description="fx and fy in pixels.")
     centre: Pixel = Field(description="cx and cy; as in OpenCV, the first pixel's centre is (0, 0).")
     distortion: tuple[FiniteFloat, ...] = Field(max_length=14, description="k1, k2, p1, p2, k3 and so on.")
+    size: Added[tuple[PositiveInt, PositiveInt] | None] = Field(
+        None, description="[height, width] of its frames. It is needed only if the centre is far from their middle."
+    )
+
+    def check_fits(self, size: tuple[int, int]) -> None:
+        """Raise :class:`ConfigError` if it was calibrated on frames of another size than this one (H, W)."""
+        (height, width), (x, y) = size, self.centre
+        what, cure = "the lens does not fit the video", "scale focal and centre to the video's size"
+        if self.size and self.size != (height, width):
+            raise ConfigError(what, f"its frames have {self.size[1]}x{self.size[0]} pixels, not {width}x{height}", cure)
+        if not self.size and min(abs(x / width - 0.5), abs(y / height - 0.5)) > MAX_CENTRE_OFFSET:
+            why = f"its centre ({x:g}, {y:g}) is far from the middle of the frame of {width}x{height} pixels"
+            raise ConfigError(what, why, f"{cure}, or for a cropped video add size: [{height}, {width}] to the lens")
 
 
 class MeasureOptions(Options):
@@ -73,3 +96,9 @@ class MeasureOptions(Options):
         if self.window % 2 == 0 or self.window <= self.order:
             raise ValueError(f"window must be odd and larger than order, which is {self.order}")
         return self
+
+    def check_fits(self, size: tuple[int, int]) -> None:
+        """Raise :class:`ConfigError` if the scale or the lens belongs to frames of another size than (H, W)."""
+        for part in (self.scale, self.lens):
+            if part:
+                part.check_fits(size)

@@ -14,13 +14,13 @@ from everypoint.data.marks.columns import Layout, check_unread, is_result, named
 from everypoint.data.marks.mark import Mark
 from everypoint.data.marks.shapes import MALFORMED, checked_text
 from everypoint.data.marks.source import MAX_NORMALISED, Detection, MarkSource, name_in
-from everypoint.data.points.labels import MISSING
-from everypoint.data.points.numbers import Numbers
+from everypoint.data.points.numbers import MISSING, Numbers
 from everypoint.data.points.ownership import own_rows
-from everypoint.data.points.query_rows import SEEN, frame_of
+from everypoint.data.points.query_rows import frame_of
 from everypoint.data.points.reading import first_frame
 from everypoint.data.points.table import Table, plain
 from everypoint.data.points.units import FROM_1, name_and_unit, unit_in
+from everypoint.data.points.visibility import FLAGS, Status, Visibility
 from everypoint.data.video.paths import shown
 from everypoint.errors import InputError
 
@@ -79,7 +79,7 @@ class MarkTable:
         return self._source.frames_of(names)
 
     def _rows(self) -> Iterator[tuple[int, Detection]]:
-        placing = ("t", *self.layout.columns)
+        placing, visibility = ("t", *self.layout.columns), Visibility(self.table, detector=True)
         for index, (line, row) in enumerate(self._own.rows()):
             self._source.check_count(index + 1)
             cells = {name: row[k].strip() for name, k in self.table.columns.items()}
@@ -89,7 +89,9 @@ class MarkTable:
                 and not any(unit_in(cells.get(key, "")) for key in placing)
             ):
                 continue  # it explains the columns
-            if row != self.table.header and (mark := self._mark(cells, line)):  # joined files repeat their header
+            if row == self.table.header:  # joined files repeat it
+                continue
+            if (mark := self._mark(cells, line)) and (mark.ends or visibility.of(row, line) == Status.VISIBLE):
                 category = name_in(cells.get("category", "")) if self.layout.kind != "point" else ""
                 yield line, Detection(mark, category, _score(cells.get("score", "")), row)
 
@@ -126,7 +128,7 @@ class MarkTable:
 
     def _flag(self, cells: Mapping[str, str], column: str, line: int) -> bool:
         text = cells.get(column, "")
-        if (flag := SEEN.get((name_in(text) or text).lower())) is None:
+        if (flag := FLAGS.get((name_in(text) or text or "1").lower())) is None:
             raise self._wrong(cells, column, line, "1 or 0")
         return flag
 

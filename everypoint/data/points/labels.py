@@ -16,7 +16,7 @@ import numpy as np
 from everypoint import geometry
 from everypoint.base.artifacts.points import Role
 from everypoint.base.artifacts.video import VideoMeta
-from everypoint.data.points.numbers import Numbers
+from everypoint.data.points.numbers import MISSING, Numbers
 from everypoint.data.points.query_rows import Rows, check_scale, frame_of, label_of
 from everypoint.data.points.table import Sheet, Table
 from everypoint.data.video.paths import shown
@@ -24,7 +24,6 @@ from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 
 OUTSIDE = 0.1  # share of labels that may lie outside the frame; more mean another video or another unit
-MISSING = ("", "nan", "na", "n/a", "none", "<na>")
 
 log = logging.getLogger(__name__)
 

@@ -6,6 +6,7 @@ import math
 import re
 import unicodedata
 
+MISSING = ("", "nan", "na", "n/a", "#n/a", "none", "null", "<na>", "-")  # cells without a value, in lower case
 _THOUSANDS = re.compile(r"[+-]?[1-9]\d?,\d{3}")  # 1,234 is 1234 for some and 1.234 for others
 
 

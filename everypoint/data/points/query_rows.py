@@ -12,19 +12,18 @@ from typing import NamedTuple
 
 import numpy as np
 
-from everypoint.base.artifacts.stored_tracks import spreadsheet_safe
+from everypoint.base.artifacts.stored_tracks import DOUBTFUL, spreadsheet_safe
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.reading.text import WESTERN
-from everypoint.data.points.numbers import Numbers
+from everypoint.data.points.numbers import MISSING, Numbers
 from everypoint.data.points.table import Table
 from everypoint.data.points.units import FROM_1, name_and_unit, unit_in
+from everypoint.data.points.visibility import Status, Visibility
 from everypoint.data.video.paths import shown
 from everypoint.errors import InputError
 
 log = logging.getLogger(__name__)
 
-SEEN = {"": True} | dict.fromkeys(("1", "1.0", "true", "yes", "wahr", "ja", "vrai", "oui"), True)  # column visible
-SEEN |= dict.fromkeys(("0", "0.0", "false", "no", "falsch", "nein", "faux", "non"), False)
 CORNER = 1 / 30  # of the frame; positions in inches or centimetres of a print end up there
 _ESCAPED = re.compile(r"'+[=+@-]")
 
@@ -63,26 +62,27 @@ def units_of(table: Table) -> tuple[str, ...]:
     return tuple(name_and_unit(table.header[column])[1] or unit_in(below[column]) for column in columns)
 
 
-def read_rows(table: Table) -> Rows:
-    """The rows of a table, each checked for itself. A row without an id is named by its line."""
-    numbers, tracks = Numbers(), dict[str, int]()
+def read_rows(table: Table, visibility: Visibility | None = None) -> Rows:
+    """The rows of a table that are not unsure, each checked for itself. A row without an id is named by its line."""
+    numbers, tracks, visibility = Numbers(), dict[str, int](), visibility or Visibility(table)
     track, lines, ts, seen = (array("q") for _ in range(4))
     xs, ys = array("d"), array("d")
     t, x, y = (table.columns[name] for name in "txy")
-    visible = table.columns.get("visible")
     for line, name, cells in rows_of(table):
-        frame = frame_of(cells[t], numbers, table, line)
-        sight = True if visible is None else _parse_visible(cells[visible], table, line)
-        hidden = not sight and not (cells[x].strip() or cells[y].strip())
+        number, status = tracks.setdefault(name, len(tracks)), visibility.of(cells, line)
+        if status == Status.UNSURE:
+            continue
+        is_blank = status == Status.OCCLUDED and all(cells[k].strip().lower() in MISSING for k in (x, y))
+        hidden = is_blank or status == Status.ABSENT
         for values, column, text in ((xs, "x", cells[x]), (ys, "y", cells[y])):
             value = math.nan if hidden else numbers.read(text.strip(), line)
             if not math.isfinite(value) and not hidden:
                 raise table.wrong(line, f"{column} is {shown(text.strip())[:40]!r}, which is not a number")
             values.append(value)
-        track.append(tracks.setdefault(name, len(tracks)))
+        track.append(number)
         lines.append(line)
-        ts.append(frame)
-        seen.append(sight)
+        ts.append(frame_of(cells[t], numbers, table, line))
+        seen.append(status == Status.VISIBLE)
     if doubt := numbers.doubt():
         raise table.wrong(*doubt)
     line_numbers, frames, x_all, y_all = (np.asarray(column) for column in (lines, ts, xs, ys))
@@ -95,20 +95,12 @@ def frame_of(text: str, numbers: Numbers, table: Table, line: int) -> int:
     if text.isdecimal() and len(text) < 10:
         return int(text)
     value = numbers.read(text, line)
+    column = shown(table.header[table.columns["t"]].strip())[:40] if "t" in table.columns else "t"
     if not math.isfinite(value):
-        raise table.wrong(line, f"t is {shown(text)[:40]!r}, which is not a number")
+        raise table.wrong(line, f"{column} is {shown(text)[:40]!r}, which is not a number")
     if value != int(value) or not 0 <= value < 1e15:
-        raise table.wrong(line, f"t is {value:g}, but it must be a frame number (0, 1, 2 ...)")
+        raise table.wrong(line, f"{column} is {value:g}, but it must be a frame number (0, 1, 2 ...)")
     return int(value)
-
-
-def _parse_visible(text: str, table: Table, line: int) -> bool:
-    """Whether a point is visible, by the column of that name."""
-    seen = SEEN.get(text.strip().lower())
-    if seen is None:
-        why = f"visible is {shown(text.strip())[:40]!r}, but it must be 1 or 0"
-        raise table.wrong(line, why, "0 means occluded in this frame")
-    return seen
 
 
 def label_of(text: str) -> str:
@@ -142,7 +134,7 @@ def check_scale(name: str, xy: np.ndarray, meta: VideoMeta) -> None:
 
 def check_rows(table: Table, rows: Rows, meta: VideoMeta, last: int | None) -> None:
     """Raise :class:`InputError` for rows that do not fit the video or each other."""
-    if not len(rows.t):
+    if not rows.ids:
         raise InputError(f"{table.name} contains no queries", cure="add rows t,x,y,id or remove the file")
     if last is not None and (rows.t > last).any():
         k, counted = int(np.argmax(rows.t > last)), rows.t.min() > 0 and rows.t.max() == last + 1
@@ -159,9 +151,10 @@ def check_rows(table: Table, rows: Rows, meta: VideoMeta, last: int | None) -> N
         k = order[1:][same].min()
         why = f"the track {shown(rows.ids[rows.track[k]])!r} has another row for frame {rows.t[k]}"
         raise table.wrong(rows.line[k], why, "keep one of them, or give it another id")
-    for track in np.flatnonzero(np.bincount(rows.track, weights=rows.visible) == 0)[:1]:
+    for track in np.flatnonzero(np.bincount(rows.track, rows.visible, len(rows.ids)) == 0)[:1]:
         what = f"{table.name} shows the track {shown(rows.ids[track])!r} in no frame"
-        raise InputError(what, cure="add a visible row for it, or its track's id to its row")
+        why = f"its rows are occluded, absent or unsure, or have a confidence below {DOUBTFUL}"
+        raise InputError(what, why, "add a visible row for it, or its track's id to its row")
 
 
 def warn_of(table: Table, rows: Rows) -> None:

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import numpy as np
 
+from everypoint import geometry
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.sections import FramesOptions
 from everypoint.data.points.formats import deeplabcut, imagej, particles, sleap, trackmate
@@ -16,8 +17,9 @@ from everypoint.data.points.labels import Labels, Source
 from everypoint.data.points.ownership import own_rows
 from everypoint.data.points.query_rows import check_rows, read_rows, units_of, warn_of
 from everypoint.data.points.roles import roles_in
-from everypoint.data.points.table import Table, plain
+from everypoint.data.points.table import SOURCE_FRAME, Table, plain
 from everypoint.data.points.units import FROM_1, name_and_unit, pixel_in
+from everypoint.data.points.visibility import Visibility
 from everypoint.data.video.decoding.ranges import size_of
 from everypoint.data.video.decoding.stills import is_stills, open_stills
 from everypoint.data.video.paths import shown
@@ -35,6 +37,8 @@ READERS: list[Callable[[Source], Labels | None]] = [
     particles.read,
     imagej.read,
 ]
+
+NAPARI = ["track", "t", "y", "x"]  # the header of a tracks layer, in which the first pixel's centre is (0, 0)
 
 log = logging.getLogger(__name__)
 
@@ -65,18 +69,28 @@ def _read_ours(source: Source, last: int | None) -> Labels:
     time, across, down = units_of(table)
     if time not in ("", FROM_1):
         raise InputError(f"{table.name} cannot be used", f"its t is in {shown(time)}", "add a column frame, from 0")
-    if (across or down) and "x_sd" in table.header:  # from the scale's first point, upwards
-        raise InputError(f"{table.name} cannot be used", f"it has measures in {shown(across)}", "use tracks.csv")
+    header = list(map(plain, table.header))
+    if "xsd" in header:  # which are smoothed, and may be undistorted or count from the scale's first point
+        raise InputError(
+            f"{table.name} cannot be used", f"it has measures in {shown(across or 'px')}", "use tracks.csv"
+        )
+    if "times" in header and header[table.columns["t"]] == "t" and (source.meta.start, source.meta.stride) != (0, 1):
+        why = "its t may count the frames of the source, or only those in use, as in tracks.csv"
+        raise InputError(f"{table.name} is ambiguous", why, "number the frames of the source in a column source_frame")
     width, height = pixel_in((across, down), table.name, source.meta, source.entry)
-    rows = read_rows(table)
+    rows = read_rows(table, visibility := Visibility(table))
     first = first_frame(table, rows.t, rows.line, time, last)
     rows = rows._replace(t=rows.t - first, x=rows.x / width, y=rows.y / height)
+    if header == NAPARI:
+        rows = rows._replace(x=geometry.index_to_raster(rows.x), y=geometry.index_to_raster(rows.y))
     if across or down:
         size = f"{width:g} {shown(across or down)}"
         log.warning("%s: x and y are measured from the upper left corner, and a pixel is %s wide", table.name, size)
     check_rows(table, rows, source.meta, last)
     warn_of(table, rows)
-    return Labels(table.name, rows, roles_in(table), converted=bool(first or across or down or table != whole))
+    has_other_flags = visibility.marking - {table.columns.get("visible")}  # which would overrule later edits
+    converted = first or across or down or table != whole or header == NAPARI or has_other_flags
+    return Labels(table.name, rows, roles_in(table), converted=bool(converted))
 
 
 def _is_tracker(table: Table) -> bool:
@@ -103,7 +117,7 @@ def first_frame(table: Table, frames: np.ndarray, lines: np.ndarray, unit: str, 
         log.warning("%s: its frames go from 1 to %d, so 1 is taken as the first frame", table.name, last + 1)
         return 1
     cell = table.header[table.columns["t"]]
-    if plain(name_and_unit(cell)[0]) != "t" and "from 0" not in cell.lower():
+    if plain(name_and_unit(cell)[0]) not in ("t", SOURCE_FRAME) and "from 0" not in cell.lower():
         cure = f"call the column 'frame ({FROM_1})' if 1 is the first frame, else 'frame (from 0)'"
         log.warning("%s starts at frame 1, which is taken as the second frame; %s", table.name, cure)
     return 0

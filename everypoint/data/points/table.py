@@ -28,7 +28,8 @@ TITLE_LINES = 50  # among which the line with the column names must be
 MOST_MB = 200  # of a file, about five million rows
 _LINE = re.compile(r"[^\r\n]*(?:\r\n|\r|\n|$)")
 
-FRAME = ("frame", "frames", "framenumber", "frameno", "frameindex", "frameid")
+SOURCE_FRAME = "sourceframe"  # of tracks.csv, whose t counts the frames in use
+FRAME = (SOURCE_FRAME, "frame", "frames", "framenumber", "frameno", "frameindex", "frameid")
 NAMES = {  # the columns that mean something, and the names under which people write them, the best first
     "t": (*FRAME, "t"),  # beside a frame number, t is a time
     "x": ("x",),
@@ -177,7 +178,7 @@ class Sheet:
     def points(self) -> Table:
         """The table below the first line that names t, x and y; raises :class:`InputError` if there is none."""
         if table := self.find(NAMES):
-            return _numbered(table)
+            return table
         best = max(self.tables(), key=lambda table: len(table.columns), default=None)
         cure = "its first line must contain t,x,y,id, unless it is a table of DeepLabCut, SLEAP, ImageJ or TrackMate"
         if best is None or len(best.columns) < 2:
@@ -193,16 +194,6 @@ def open_points(path: Path) -> Table:
     the file is too large or no text.
     """
     return Sheet(path).points()
-
-
-def _numbered(table: Table) -> Table:
-    """Use the column ``t`` for frame numbers if the column ``frame`` has image names or empty cells."""
-    frame, other = table.columns["t"], _columns(table.header, {"t": ["t"]}).get("t")
-    if other is None or other == frame:
-        return table
-    cells = (row[frame].strip() for _, row in table.rows() if any(map(str.isdigit, row[other])))
-    numbered = all(re.fullmatch(r"\d+([.,]0*)?", cell) for cell in cells)
-    return table if numbered else dataclasses.replace(table, columns=table.columns | {"t": other})
 
 
 def too_large(name: str) -> InputError:

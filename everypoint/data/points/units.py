@@ -102,5 +102,6 @@ def _pixel_in_metres(meta: VideoMeta, entry: Entry | None) -> tuple[float, float
     options = checked(MeasureOptions, read_measure(entry.measure), shown(entry.measure.name))
     if options.scale is None or len(options.scale.points) != 2 or options.lens:  # pixels then differ in size
         return None
+    options.check_fits(meta.original_size)
     size = options.scale.lengths[0] * (MICROMETRES[options.scale.unit] / 1e6) / math.dist(*options.scale.points)
     return size, size

@@ -35,8 +35,10 @@ def reconstructed(footage: Footage, objects: Objects | None, lens: Lens | None =
         prior = DepthPrior(options.depth, 1, folder=folder, entry=entry)
     elif options.depth:
         prior = DepthPrior(options.depth, options.depth_every, torch_device(footage.config.device))
+    if lens := lens or lens_in_force(footage):
+        lens.check_fits(footage.meta.original_size)
     labels = objects.coarse if objects else None
-    return reconstruct(footage.frames, footage.meta, options, lens or lens_in_force(footage), labels, prior)
+    return reconstruct(footage.frames, footage.meta, options, lens, labels, prior)
 
 
 def lens_in_force(footage: Footage) -> Lens | None:

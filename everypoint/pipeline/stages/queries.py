@@ -26,6 +26,7 @@ from everypoint.data.video.sources.content import content_of
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 from everypoint.pipeline.clip.footage import Footage
+from everypoint.pipeline.clip.label_arguments import check_stride
 from everypoint.pipeline.clip.objects import objects_in
 from everypoint.pipeline.clip.queries import Queries, grid_queries, masks_of, place_points, refill_of
 from everypoint.pipeline.jobs import costs
@@ -69,6 +70,8 @@ def collect(
 
     truth = read_annotations(entry, meta)
     labels = entry.queries and read_labels(entry.queries, completed(meta, entry), entry)
+    if labels:
+        check_stride(labels, meta)
     listed, names, corrections = queries_of(labels, meta) if labels else (np.zeros((0, 3)), [], NO_CORRECTIONS)
     if entry.queries is not None and not names and not shot:
         raise InputError(

@@ -17,6 +17,7 @@ from everypoint.data.points.ownership import own_rows, own_video
 from everypoint.data.points.table import NAMES as OURS
 from everypoint.data.points.table import Table
 from everypoint.data.points.units import name_and_unit, own_pixel, pixel_in
+from everypoint.data.points.visibility import Status, Visibility
 from everypoint.data.video.calibration import printed_pixels
 
 MEASURED = {"Area", "Mean", "Min", "Max", "Ch", "Counter", "XM", "IntDen"}  # columns by which we know its tables
@@ -43,6 +44,7 @@ class Row(NamedTuple):
     area: bool  # the centre of an area, not a point selection
     names: tuple[str, str, str]  # what may name its track: a column of ids, the selection's name, the counter
     image: str
+    visible: bool
 
 
 def read(source: Source) -> Labels | None:
@@ -71,7 +73,7 @@ def read(source: Source) -> Labels | None:
     if len(last) < len(rows):
         log.warning("%s has several rows of a point in one frame; the last one counts", source.name)
     for (name, t), (row, xy) in last.items():
-        found.add(found.point("", name), t, *(geometry.raster_to_index(xy) if row.area else xy))
+        found.add(found.point("", name), t, *(geometry.raster_to_index(xy) if row.area else xy), row.visible)
     return found.labels()
 
 
@@ -99,11 +101,13 @@ def _is_imagej(table: Table) -> bool:
 
 
 def _rows(table: Table) -> list[Row]:
-    rows = []
+    rows, visibility = [], Visibility(table)
     with Cells(table) as cells:
         for line, row in table.rows():
             own = {name: row[column].strip() for name, column in table.columns.items()}
             if own.get("label") in ("Mean", "SD", "Min", "Max"):  # added by Summarize
+                continue
+            if (status := visibility.of(row, line)) == Status.UNSURE:
                 continue
             label = own.get("label", "").split(":")  # image, selection, slice
             names = (
@@ -115,7 +119,8 @@ def _rows(table: Table) -> list[Row]:
                 cells.number(own.get(of, ""), line) for of in ("x", "y", "extent", "min", "max")
             )
             area = table.header[table.columns["x"]].upper().startswith("XM") or extent > 0 or most > least
-            rows.append(Row(cells.frame(own.get("t", "1"), line) - 1, x, y, area, names, label[0] * (len(label) > 1)))
+            t, image = cells.frame(own.get("t", "1"), line) - 1, label[0] * (len(label) > 1)
+            rows.append(Row(t, x, y, area, names, image, status == Status.VISIBLE))
     return rows
 
 

@@ -9,21 +9,16 @@ from typing import NamedTuple
 from xml.etree import ElementTree
 
 from everypoint.data.points.formats.imagej import calibration
-from everypoint.data.points.labels import MISSING, Cells, Collected, Labels, Source
+from everypoint.data.points.labels import Cells, Collected, Labels, Source
+from everypoint.data.points.numbers import MISSING
 from everypoint.data.points.ownership import own_rows
 from everypoint.data.points.table import MOST_MB, Table, too_large
 from everypoint.data.points.units import pixel_in, unit_in
+from everypoint.data.points.visibility import Status, Visibility
 from everypoint.data.video.paths import bytes_of
 from everypoint.errors import InputError, some
 
-NAMES = {
-    "t": ["frame"],
-    "x": ["positionx"],
-    "y": ["positiony"],
-    "track": ["trackid"],
-    "label": ["label"],
-    "visible": ["visibility"],
-}
+NAMES = {"t": ["frame"], "x": ["positionx"], "y": ["positiony"], "track": ["trackid"], "label": ["label"]}
 HEADS = 3  # rows below the header since version 7: names, short names, units
 
 log = logging.getLogger(__name__)
@@ -98,14 +93,14 @@ def _labels(source: Source, tracks: dict[str, list[Spot]], units: tuple[str, str
 def _tracks(table: Table) -> tuple[dict[str, list[Spot]], tuple[str, str] | None]:
     """The spots that no filter has removed, by the number of their track; and the units, if the table has them."""
     tracks: dict[str, list[Spot]] = {}
-    units = None
+    units, visibility = None, Visibility(table)
     with Cells(table) as cells:
         for index, (line, row) in enumerate(table.rows()):
             own = {name: row[column].strip() for name, column in table.columns.items()}
             if index < HEADS and not any(map(str.isdigit, own["t"] + own["x"])):
                 if own["x"].startswith("(") or unit_in(own["x"]):
                     units = unit_in(own["x"]), unit_in(own["y"])
-            elif cells.number(own.get("visible", ""), line) != 0:
+            elif visibility.of(row, line) == Status.VISIBLE:
                 track = "" if own.get("track", "").lower() in MISSING else own["track"]
                 x, y = cells.number(own["x"], line), cells.number(own["y"], line)
                 tracks.setdefault(track, []).append(Spot(cells.frame(own["t"], line), x, y, own.get("label", "")))

@@ -170,7 +170,8 @@ def _rows(config: Config) -> Iterator[Row]:
 def _checked(rows: list[Row], missing_ok: bool) -> list[Row]:
     """The rows, of which those with an empty range fail; raises :class:`InputError` for missing files."""
     rows = [row.failed(why) if (why := _why_empty(row.listing)) else row for row in rows]
-    missing = [(row, path) for row in rows for path in (row.path, row.queries) if path and not os.path.exists(path)]
+    opened = [row for row in rows if not (row.join and row.listing.problem)]  # the others may still have a pattern
+    missing = [(row, path) for row in opened for path in (row.path, row.queries) if path and not os.path.exists(path)]
     if missing:
         row, path = missing[0]
         others = f", nor do {len(missing) - 1} other files" if len(missing) > 1 else ""

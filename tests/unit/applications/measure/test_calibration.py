@@ -137,8 +137,8 @@ def wide(tmp_path_factory):
 @pytest.mark.slow
 def test_speeds_and_angles_are_those_of_the_picture_as_shown(wide):
     tracks = gliding(read_frames(wide, AS_IS)[1], (3, 4), [(0, 0), (6, 0), (6, 8)], "abc")  # (4, 4) as shown
-    for line in ([(0, 0), (75, 0)], [(0, 0), (0, 100)]):
-        measures = tracks.calibrate(line, 10, "cm").measure()
+    for line in ([(0, 0), (15, 0)], [(0, 0), (0, 20)]):
+        measures = tracks.calibrate(line, 2, "cm").measure()
         np.testing.assert_allclose(measures.speed("a").value, 10 * 32**0.5 / 10)
         np.testing.assert_allclose(measures.angle("b", "a", "c").value, 45)
     np.testing.assert_allclose(tracks.measure().distance("a", "b").value, 8)

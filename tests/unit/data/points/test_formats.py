@@ -305,7 +305,7 @@ def test_units_are_converted_or_refused_by_name(read, video, text, unit):
 
 
 def test_a_line_of_known_length_is_a_scale(read, tmp_path):
-    (tmp_path / "clip.measure.yaml").write_text("scale: {points: [[10, 10], [40, 50]], lengths: [2.5], unit: cm}")
+    (tmp_path / "clip.measure.yaml").write_text("scale: {points: [[10, 5], [40, 45]], lengths: [2.5], unit: cm}")
     assert read("id,t,x (mm),y (mm)\na,0,25,20\n") == {"a": [(0, 50, 40)]}
 
 
@@ -315,6 +315,8 @@ def test_a_line_of_known_length_is_a_scale(read, tmp_path):
         ("t,x,y\n(s),,\n2,3,4\n", "its t is in s; add a column frame"),
         ("t,x (deg),y (deg)\n2,3,4\n", "in deg, which is not a known unit of length"),
         ("id,t,x_um,x_sd,y_um,y_sd\na,2,3,1,4,1\n", "it has measures in um"),
+        ("id,t,x_px,x_sd,y_px,y_sd\na,2,3,1,4,1\n", "it has measures in px"),
+        ("t,frame,x,y\n1,img3.png,20,8\n", "frame is 'img3.png', which is not a number"),
         ("frame (from 1),x,y\n0,3,4\n", "line 2 .*counts frames from 1"),
     ],
 )
@@ -325,7 +327,7 @@ def test_what_cannot_be_converted(read, text, why):
 
 def test_pixels_and_frames_come_before_other_units(read):
     assert read("id,t,frame,x,y,x (mm),y (mm)\na,1,3,20,8,1,1\n") == {"a": [(3, 20, 8)]}
-    assert read("id,t,frame,x,y\n,(frame no.),,(in pixels),(px)\na,1,img3.png,20,8\n") == {"a": [(1, 20, 8)]}
+    assert read("id,t,frame,x,y\n,(frame no.),,(in pixels),(px)\na,1,3,20,8\n") == {"a": [(3, 20, 8)]}
 
 
 def test_frames_from_1(read, caplog):

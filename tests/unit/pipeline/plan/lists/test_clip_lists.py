@@ -210,3 +210,32 @@ def test_a_range_in_two_units_fails_its_row(header):
 @pytest.mark.parametrize("column", ["stops", "send", "tot", "Starts"])
 def test_an_ordinary_word_is_no_range(column):
     assert listings(f"path,{column}\ndata/a.mp4,2\n") == [Listing(columns={column: 2})]
+
+
+def recordings(text):
+    """The name, the files and the range of each clip in a list of the files a1, a2, b1 and b2."""
+    for name in ("a1", "a2", "b1", "b2"):
+        Path(f"{name}.mp4").write_text("x")
+    Path("list.csv").write_text(text)
+    entries = [clip.entry for clip in select(parse_config({"videos": "list.csv"}), {})]
+    return [(entry.name, [file.stem for file in entry.files], *entry.listing[:2]) for entry in entries]
+
+
+def test_rows_with_different_names_are_different_recordings():
+    found = recordings("path,name,join\na1.mp4,anna,yes\na2.mp4,anna,yes\nb1.mp4,bert,yes\nb2.mp4,bert,yes\n")
+    assert found == [("anna", ["a1", "a2"], None, None), ("bert", ["b1", "b2"], None, None)]
+    found = recordings("path,join,name,start,end\na*.mp4,monday,bout1,0,6\na*.mp4,monday,bout2,8,16\n")
+    assert found == [("bout1", ["a1", "a2"], 0, 6), ("bout2", ["a1", "a2"], 8, 16)]
+    assert [files for _, files, *_ in recordings("path,join\na1.mp4,no\na2.mp4,No\n")] == [["a1"], ["a2"]]
+
+
+@pytest.mark.parametrize(
+    ("text", "why"),
+    [
+        ("path,name,join\na1.mp4,part1,monday\na2.mp4,part2,monday\n", "join monday have different names"),
+        ("path,join,start,end\na*.mp4,monday,0,6\na*.mp4,monday,8,16\n", "each further range its own name and join"),
+    ],
+)
+def test_ambiguous_recordings_are_refused(text, why):
+    with pytest.raises(EverypointError, match=why):
+        recordings(text)
