@@ -135,7 +135,7 @@ paint:
   methods: null
   # What carries a mask. motion: the preset; sam2: SAM 2, which is more accurate; auto: SAM 2 if it is
   # available and the mask has up to 10 objects.
-  mask_method: motion
+  mask_method: auto
 
 # How tracks are compared with ground truth.
 evaluate:

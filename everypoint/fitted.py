@@ -202,4 +202,4 @@ def load_model(
         saved = open_model(Path(path), device)
     if video is not None:
         return Model(Clip.of_model(footage_for(saved, video, STILL_FPS, {}).on(device), saved))
-    return Model(Clip.of_model(blank_footage(saved).on(device), saved).unrefined, has_frames=False)
+    return Model(Clip.of_model(blank_footage(saved).on(device), saved, blank=True).unrefined, has_frames=False)

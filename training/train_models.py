@@ -71,6 +71,7 @@ def fit_model(job: Job, name: str) -> None:
 def load(job: Job, name: str) -> Fitted:
     """What :func:`fit_model` has stored."""
     case, model = Case(**atomic.load_npz(job.work / f"{name}.npz")), load_model(job.work / f"{name}.pt", "cpu")
+    model.restore_luma(case.frames)
     inputs, tracks = TrackInputs(enlarged(case.frames, model.frame_size)[:]), model.long_tracks
     queries = queries_to_index(case.queries, case.frames.shape[1:3], model.frame_size)
     selection = ModelSelection(tracks, inputs, case.frames)

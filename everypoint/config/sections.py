@@ -121,7 +121,7 @@ class PaintOptions(Options):
     shading: bool = Field(True, description="Paint takes the shadows and highlights that fall on its surface.")
     methods: Distinct[str] | None = Field(None, description="Those of `methods` that propagate. Null: all that can.")
     mask_method: Added[Literal["motion", "sam2", "auto"]] = Field(
-        "motion",
+        "auto",
         description="What carries a mask. motion: the preset; sam2: SAM 2, which is more accurate; "
         "auto: SAM 2 if it is available and the mask has up to 10 objects.",
     )

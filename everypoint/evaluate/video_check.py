@@ -5,7 +5,6 @@ If they contradict the flow, the common mistakes are tried, so that the message 
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
@@ -20,8 +19,6 @@ from everypoint.geometry import raster_to_index, scale_raster
 # Ground truth has few points. A few steps are enough if one reading fails and another one clearly succeeds.
 MIN_STEPS, MIN_SHARE_OF_CAUSE = 8, 0.75
 MIN_LEAD = 1.1  # factor by which a later, less likely alternative must be better
-
-logger = logging.getLogger(__name__)
 
 
 class Alternative(NamedTuple):
@@ -62,10 +59,7 @@ def at_video_rate(length: int, meta: VideoMeta, source_frames: int) -> np.ndarra
 def check_annotations_follow(
     name: str, points: np.ndarray, occluded: np.ndarray, flow: FlowReference, meta: VideoMeta, source_frames: int
 ) -> None:
-    """Raise :class:`InputError` if annotations [N, T, ...] of all frames contradict the flow for a known reason.
-
-    Without a known reason there is only a warning, since the flow can be wrong too.
-    """
+    """Raise :class:`InputError` if annotations [N, T, ...] of all frames contradict the flow."""
     shares, visible, used = points.swapaxes(0, 1), ~occluded.T, used_frames(meta)
 
     def placed(xy: np.ndarray) -> np.ndarray:
@@ -87,4 +81,5 @@ def check_annotations_follow(
     if is_suspicious(agreement) and (found := likely_cause(flow, alternatives())):
         raise InputError(f"{name} does not follow its video", *found)
     if agreement.contradicted:
-        logger.warning("%s may belong to another video, which would spoil the scores: %s", name, agreement.describe())
+        cure = "if it does belong to this video, add an array verified=True to it"
+        raise InputError(f"{name} does not follow its video", f"only {agreement.describe()}", cure)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import json
 import logging
 import os
@@ -33,9 +34,10 @@ logger = logging.getLogger(__name__)
 
 
 def save_model(path: str | os.PathLike[str], model: VideoModel | WindowedModel) -> None:
-    """Write a model with everything needed to rebuild it."""
+    """Write a model with everything needed to rebuild it, but without pictures of its video, since files are shared."""
     if isinstance(model, WindowedModel):
-        copy_windows(model.path, path, None if model.inference == model.window(0).inference else model.inference)
+        inference = None if model.inference == model.window(0).inference else model.inference
+        copy_windows(model.path, path, inference, _window_without_luma)
         return
     content: dict[str, Any] = {
         "schema_version": SCHEMA_VERSION,
@@ -58,7 +60,24 @@ def save_model(path: str | os.PathLike[str], model: VideoModel | WindowedModel) 
         arrays = {name: getattr(model.long_tracks, name) for name in ARRAYS}
         content["long_tracks"] = {name: torch.from_numpy(of) for name, of in arrays.items() if of is not None}
         content["calibrated"] = model.calibrated
-    atomic.write_with(path, lambda file: torch.save(content, file))
+        content |= {"lacks_luma": True} if model.lacks_luma else {}
+    atomic.write_with(path, lambda file: torch.save(_without_luma(content), file))
+
+
+def _without_luma(content: dict[str, Any]) -> dict[str, Any]:
+    """Remove the grey frames from a file's content. :meth:`VideoModel.restore_luma` computes them again."""
+    if content.get("long_tracks", {}).pop("luma", None) is not None:
+        content["lacks_luma"] = True
+    return content
+
+
+def _window_without_luma(file: bytes) -> bytes:
+    """The file of a window without the grey frames that earlier releases have stored."""
+    content = torch.load(io.BytesIO(file), map_location="cpu", weights_only=True)
+    if "luma" not in content.get("long_tracks", {}):
+        return file
+    torch.save(_without_luma(content), changed := io.BytesIO())
+    return changed.getvalue()
 
 
 def _on_host(state: dict[str, torch.Tensor]) -> dict[str, torch.Tensor]:
@@ -108,7 +127,7 @@ def _load(file: str | os.PathLike[str] | BinaryIO, path: str | os.PathLike[str],
             model.inference = dict(json.loads(content["inference"]))
         if "long_tracks" in content:
             arrays = {name: of.numpy() for name, of in content["long_tracks"].items() if name in ARRAYS}
-            model.calibrated = bool(content.get("calibrated"))
+            model.calibrated, model.lacks_luma = bool(content.get("calibrated")), bool(content.get("lacks_luma"))
             model.keep(checked(LongTracks(**arrays, size=model.frame_size), model.frames))
     except MissingPackageError:
         raise

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -11,6 +12,8 @@ from torch import Tensor, nn
 from everypoint.base.artifacts.long_tracks import LongTracks
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.trackers import LARGEST_FOR_MODELS, enlarged_size
+from everypoint.correspondences.flow.key_motion import half_size_luma
+from everypoint.data.video.views import enlarged
 
 
 def covers(frames: int, size: tuple[int, int], video: tuple[int, ...]) -> bool:
@@ -54,6 +57,7 @@ class VideoModel(nn.Module):
     guide: Any = None  # depth maps around which its rays are sampled, if it has some
     frames_at_once = 2**16  # of a read-out, at most
     long_tracks: LongTracks | None = None  # from which it has learned, if any
+    lacks_luma = False  # whether these had grey frames, which its file has omitted
     calibrated = False  # whether ``inference.confidence`` rates its tracks; older files keep their rule
     video: VideoMeta | None = None  # that it was fitted to; unknown in older files
     preset = ""  # the name that it was fitted under; unknown in older files
@@ -91,6 +95,12 @@ class VideoModel(nn.Module):
     def keep(self, tracks: LongTracks) -> None:
         """Keep the tracks that the model learns from, which can refine its answers."""
         self.long_tracks = tracks
+
+    def restore_luma(self, frames: np.ndarray) -> None:
+        """Compute the grey frames of its long tracks again, from the frames of its video at their working size."""
+        if self.lacks_luma and self.long_tracks is not None:
+            luma = np.stack([half_size_luma(image) for image in enlarged(frames, self.long_tracks.size)])
+            self.long_tracks, self.lacks_luma = replace(self.long_tracks, luma=luma), False
 
     def frame_parameters(self) -> Any:
         """The bijection's values that depend only on the frame. Compute them once per step or inference."""

@@ -13,6 +13,7 @@ import numpy as np
 
 from everypoint.base.artifacts.stored_tracks import Tracks
 from everypoint.base.artifacts.window_models import load_index, read_window
+from everypoint.data.video import views
 from everypoint.errors import ArtifactError
 from everypoint.geometry import queries_to_index, raster_to_index, scale_index, scale_raster
 from everypoint.motion.inference.readout import Nearness, model_depths
@@ -35,16 +36,25 @@ class WindowedModel:
         self.video, self.features, self.windows = self._index.video, self._index.features, Windows(self._index.windows)
         self.frames, self.frame_size = self.video.frames, self.video.size
         self.window = functools.lru_cache(LOADED)(self._window)
+        self._frames: np.ndarray | None = None
 
     @functools.cached_property
     def inference(self) -> dict[str, Any] | None:
         """The options by which it tracks; unknown in older files."""
         return self._index.inference or self.window(0).inference
 
+    def restore_luma(self, frames: np.ndarray) -> None:
+        """Let each window compute its grey frames from these frames of the whole video when it is loaded."""
+        if frames is not self._frames:
+            self._frames = frames
+            self.window.cache_clear()
+
     def _window(self, number: int) -> VideoModel:
         model = self._load(read_window(self.path, self._index, number))
         if not covers(model.frames, model.frame_size, (len(self.windows[number]), *self.frame_size)):
             raise ArtifactError(f"{self.path} is damaged", "a window has other frames", "delete it and run again")
+        if self._frames is not None:
+            model.restore_luma(views.window(self._frames, self.windows[number]))
         return model
 
     def at(self, frame: int) -> tuple[VideoModel, int]:

@@ -177,5 +177,7 @@ def test_the_green_of_shrunk_hd_video_stays(tmp_path):
     frames = picture(np.random.default_rng(0))[:2]
     frames[:, :48] = 29, 200, 29
     path = encode(tmp_path / "a.mp4", frames, "-vf", "scale=out_color_matrix=bt709,format=yuv420p")
-    everypoint.open_clip(path, max_side=96).propagate(middle(frames.shape[1:3])).save(tmp_path / "out")
+    everypoint.open_clip(path, max_side=96).propagate(middle(frames.shape[1:3]), mask_method="motion").save(
+        tmp_path / "out"
+    )
     assert abs(corners(play(tmp_path / "out" / "video.mp4").frames)[:, :2] - (29, 200, 29)).max() <= LEVELS

@@ -48,7 +48,7 @@ def check_dense(tracker, frames: np.ndarray, folder) -> None:
     mask = np.zeros((height, width), np.uint8)
     mask[: -(-height // 2), : -(-width // 2)] = 1
     for name, image in (("mask", mask), ("paint", np.dstack([frames[0], 255 * mask]))):
-        carried = tracker.propagate(image)
+        carried = tracker.propagate(image, mask_method="motion")
         assert carried[count - 1].shape == image.shape
         carried.save(folder / name)
 

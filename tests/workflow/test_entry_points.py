@@ -134,8 +134,10 @@ TABLE = {
     ("layers", "viewer"): lambda e: e.viewer.paint.result(),
     ("layers", "results"): lambda e: everypoint.open_clip(e.results, MODEL).propagate(e.layers, objects=e.objects),
     ("layers", "command"): lambda e: e.command_on(e.layers),
-    ("mask", "fit"): lambda e: e.model.propagate(MASK),
-    ("mask", "checkpoint"): lambda e: everypoint.load_model(e.copied_model(), e.source).propagate(MASK),
+    ("mask", "fit"): lambda e: e.model.propagate(MASK, mask_method="motion"),
+    ("mask", "checkpoint"): lambda e: everypoint.load_model(e.copied_model(), e.source).propagate(
+        MASK, mask_method="motion"
+    ),
     ("mask", "command"): lambda e: e.command(MASK, "--mask-method", "motion"),
     ("segment", "python"): lambda e: e.objects,
     ("segment", "array"): lambda e: everypoint.segment(IMAGES, masks=MASK, **FRAMES, **e.sam),

@@ -14,7 +14,7 @@ from tests.workflow.conftest import add_mp4
 
 @pytest.mark.slow
 def test_masks_beside_a_video(workspace):
-    folder = workspace()
+    folder = workspace(paint={"mask_method": "motion"})
     add_mp4(folder.videos, "clip", FRAMES)
     for name in ("clip.propagate", "clip.mask"):
         (folder.videos / name).mkdir()
@@ -45,7 +45,7 @@ def test_masks_beside_a_video(workspace):
 
 @pytest.mark.slow
 def test_each_shot_of_a_split_video_gets_its_own_masks(workspace):
-    folder = workspace()
+    folder = workspace(paint={"mask_method": "motion"})
     add_mp4(folder.videos, "clip", np.concatenate([FRAMES[:6], 255 - FRAMES[:6, ::-1] // 3]))
     (folder.videos / "clip.propagate").mkdir()
     Image.fromarray(MASKS[1, ::-2, ::2]).save(folder.videos / "clip.propagate" / "00007.png")

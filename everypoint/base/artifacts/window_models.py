@@ -7,7 +7,7 @@ import json
 import os
 import shutil
 import zipfile
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, BinaryIO, NamedTuple
 
@@ -54,8 +54,10 @@ def save_windows(path: Path, models: Sequence[Path], video: VideoMeta, features:
     atomic.write_with(path, write)
 
 
-def copy_windows(source: Path, path: str | os.PathLike[str], inference: dict[str, Any] | None) -> None:
-    """Copy an archive, with these options of inference in its index."""
+def copy_windows(
+    source: Path, path: str | os.PathLike[str], inference: dict[str, Any] | None, convert: Callable[[bytes], bytes]
+) -> None:
+    """Copy an archive, with these options of inference in its index, and with each window's file converted."""
 
     def write(file: BinaryIO) -> None:
         with zipfile.ZipFile(source) as old, zipfile.ZipFile(file, "w") as new:
@@ -64,8 +66,8 @@ def copy_windows(source: Path, path: str | os.PathLike[str], inference: dict[str
             index |= {"inference": inference} if inference else {}
             new.writestr(zipfile.ZipInfo(INDEX), json.dumps(index, sort_keys=True))
             for name in (name for name in old.namelist() if name != INDEX):
-                with old.open(name) as model, new.open(zipfile.ZipInfo(name), "w", force_zip64=True) as to:
-                    shutil.copyfileobj(model, to)
+                with new.open(zipfile.ZipInfo(name), "w", force_zip64=True) as to:
+                    to.write(convert(old.read(name)))
 
     atomic.write_with(path, write)
 

@@ -146,6 +146,7 @@ class Clip:
             from everypoint.motion.files import load_model
 
             inputs = replace(inputs, model=load_model(inputs.model, place))
+            inputs.model.restore_luma(frames)
         self.footage = footage
         self.entry = footage.entry
         self.model = inputs.model
@@ -191,11 +192,16 @@ class Clip:
         return cls(footage.frames, footage.meta, preset, name, stored=stored, footage=footage, **more)
 
     @classmethod
-    def of_model(cls, footage: Footage, saved: Saved, *, reuse: bool = True) -> Self:
-        """A video with a saved model; raises :class:`InputError` if that has other frames."""
+    def of_model(cls, footage: Footage, saved: Saved, *, reuse: bool = True, blank: bool = False) -> Self:
+        """A video with a saved model; raises :class:`InputError` if that has other frames.
+
+        ``blank``: the frames are placeholders, for a model without its video.
+        """
         from everypoint.pipeline.clip.models import check_frames
 
         check_frames(saved, footage.meta)
+        if not blank:
+            saved.model.restore_luma(footage.frames)
         return cls.of(footage, saved.name, saved.preset, model=saved.model, reuse=reuse)
 
     @functools.cached_property
@@ -372,7 +378,7 @@ class Clip:
             warp: of each piece of paint: ``planar``, ``free``, or ``auto`` (default) for the stiffest that fits.
             shading: paint takes the shadows and highlights that fall on its surface. Default: True.
             objects: of :meth:`segment`. Their mattes are the edges behind which paint passes.
-            mask_method: what carries a mask: ``motion`` (default), which is this clip's preset; ``sam2``; or ``auto``,
+            mask_method: what carries a mask: ``motion``, which is this clip's preset; ``sam2``; or ``auto`` (default),
                 which is SAM 2 if it is available and the mask has up to 10 objects.
 
         Raises :class:`InputError` for an image that does not fit, and for presets without dense tracks or a model.

@@ -167,8 +167,9 @@ def run(
         return
     with noted(folder):
         (queries, ids, sets), truth, corrections, roles = collect(entry, meta, *chosen, shot=shot > 0)
-        rendered = entry.annotations is not None and "rendered" in load_arrays(entry.annotations)
-        if entry.annotations is not None and not rendered:
+        arrays = set(load_arrays(entry.annotations)) if entry.annotations else set()
+        rendered = "rendered" in arrays
+        if entry.annotations is not None and not (rendered or "verified" in arrays):
             _check_against_video(entry.annotations, entry, meta, Path(frames).parent)
         refill, found, is_grid = None, objects_in(objects, meta), sets[0] == "grid"
         mask = entry.mask if chosen[0].mask == "auto" else None

@@ -60,7 +60,7 @@ def quick():
 
 @pytest.mark.parametrize("tracker", ["model", pytest.param("quick", marks=pytest.mark.slow)])
 def test_a_mask_follows_its_object_both_ways(tracker, request):
-    found = request.getfixturevalue(tracker).propagate(MASKS[4], 4)
+    found = request.getfixturevalue(tracker).propagate(MASKS[4], 4, mask_method="motion")
     assert np.array_equal(found[4], MASKS[4])
     assert min(overlap(mask == 3, true == 3) for mask, true in zip(found, MASKS, strict=True)) > 0.8
 
@@ -89,7 +89,7 @@ def test_the_nearest_frame_that_sees_a_pixel_wins(model):
 
 @pytest.mark.slow
 def test_objects_go_on_through_a_mask_that_shows_only_another(model):
-    found = model.propagate({1: MASKS[1], 5: np.uint8(stripe(5, 78)), 8: 0 * MASKS[8]})
+    found = model.propagate({1: MASKS[1], 5: np.uint8(stripe(5, 78)), 8: 0 * MASKS[8]}, mask_method="motion")
     for t in range(7):
         assert overlap(found[t] == 3, MASKS[t] == 3) > 0.8
         assert overlap(found[t] == 1, stripe(t, 78)) > 0.6
@@ -120,14 +120,16 @@ def test_hundreds_of_cells_keep_their_ids_in_a_few_channels():
 @pytest.mark.slow
 def test_a_small_video_is_enlarged_for_all_its_features():
     frames = np.uint8(0.6 * FRAMES[:5] + MASKS[:5, ..., None] * [33, 0, 0])  # a square that features can tell
-    found = everypoint.open_clip(frames, device="cpu").propagate(MASKS[0])
+    found = everypoint.open_clip(frames, device="cpu").propagate(MASKS[0], mask_method="motion")
     assert overlap(found[4] == 3, MASKS[4] == 3) > 0.8
 
 
 @pytest.mark.slow
 def test_nothing_crosses_a_cut(model, monkeypatch):
     monkeypatch.setattr(model._clip, "meta", replace(model.meta, cuts=[2, 7]))
-    assert [mask.any() for mask in model.propagate(MASKS[4], 4)] == [False] * 2 + [True] * 5 + [False] * 3
+    assert [mask.any() for mask in model.propagate(MASKS[4], 4, mask_method="motion")] == [False] * 2 + [True] * 5 + [
+        False
+    ] * 3
 
 
 @pytest.mark.slow
@@ -136,7 +138,7 @@ def test_masks_and_paint_pass_from_window_to_window(name, quick, monkeypatch):
     monkeypatch.setattr(lookups, "FAST", 4)
     tracker = quick if name == "quick" else fitted(windows={"frames": 8})
     for start in (0, 9):
-        found = tracker.propagate(MASKS[start], start)
+        found = tracker.propagate(MASKS[start], start, mask_method="motion")
         assert min(overlap(mask == 3, true == 3) for mask, true in zip(found, MASKS, strict=True)) > 0.7
     assert overlap(tracker.propagate(painted(stripe(0, 78)))[9][..., 3] > 127, stripe(9, 78)) > 0.7
 
@@ -191,4 +193,4 @@ def test_the_command_takes_names_a_stride_and_cores(tmp_path, monkeypatch, capsy
 
 def test_a_preset_without_dense_tracks_says_so():
     with pytest.raises(InputError, match="chain cannot propagate"):
-        everypoint.open_clip(FRAMES, "chain").propagate(MASKS[0])
+        everypoint.open_clip(FRAMES, "chain").propagate(MASKS[0], mask_method="motion")

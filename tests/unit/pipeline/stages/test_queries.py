@@ -15,6 +15,7 @@ from everypoint.errors import InputError
 from everypoint.pipeline.clip.queries import grid_points
 from everypoint.pipeline.stages import queries as stage
 from tests.unit.base.artifacts.made import save_video
+from tests.unit.motion.inputs.long_tracks import made
 
 
 def meta(frames: int = 6, size: tuple[int, int] = (40, 60), **changes) -> VideoMeta:
@@ -149,6 +150,23 @@ def test_run_writes_three_files(folder, tmp_path):
     assert written["query_ids"].dtype.kind == "U"
     assert atomic.read_json(tmp_path / "out" / "queries" / "query_frames.json") == [0]
     assert atomic.load_npz(tmp_path / "out" / "queries" / "annotations.npz")["points"].shape == (0, 6, 2)
+
+
+def test_annotations_of_another_video_are_refused_unless_verified(tmp_path):
+    frames = made.images([made.BACKGROUND], 10)
+    (tmp_path / "clip").mkdir()
+    for t, image in enumerate(frames):
+        cv2.imwrite(str(tmp_path / "clip" / f"{t}.png"), image)
+    save_video(tmp_path / "frames", frames, meta(10, frames.shape[1:3]))
+    start = np.random.default_rng(0).uniform(0.45, 0.55, (40, 1, 2))
+    arrays = {"points": start - 0.04 * np.arange(10)[:, None], "occluded": np.zeros((40, 10), bool)}
+    files = {"frames": str(tmp_path / "frames" / "frames.npy"), "output": str(tmp_path / "queries" / "queries.npz")}
+    clip = entry(tmp_path, annotations=tmp_path / "clip.annotations.npz")
+    np.savez(clip.annotations, **arrays)
+    with pytest.raises(InputError, match="does not follow its video: only .* verified=True"):
+        stage.run(entry=clip, options={}, evaluate={}, **files)
+    np.savez(clip.annotations, **arrays, verified=True)
+    stage.run(entry=clip, options={}, evaluate={}, **files)
 
 
 def test_what_is_noticed_reaches_the_report(folder, tmp_path):

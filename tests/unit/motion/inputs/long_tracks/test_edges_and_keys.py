@@ -7,13 +7,17 @@ import numpy as np
 import pytest
 from scipy.ndimage import map_coordinates
 
+import everypoint
 from everypoint.base.artifacts.long_tracks import LongTracks, checked
 from everypoint.correspondences.flow.key_motion import KeyMotion, half_size_luma
+from everypoint.data.video.views import enlarged
 from everypoint.motion.inference import confidence
 from everypoint.motion.inputs.long_tracks import surfaces
 from everypoint.motion.inputs.long_tracks.consensus import consensus
 from everypoint.motion.inputs.long_tracks.filled import filled
+from everypoint.motion.windows import model_at
 from tests.unit.correspondences.flow.test_key_motion import SIZE, panned
+from tests.unit.motion.inputs.long_tracks import made
 from tests.unit.motion.inputs.long_tracks.made import BACKGROUND, FRAMES, exact_tracks, images, random_queries, truth
 
 
@@ -97,3 +101,18 @@ def test_tracks_of_unequal_windows_are_measured_in_all_frames():
     for t in times[1:]:
         _, before, here = found.shown(t - 1, t)
         np.testing.assert_allclose(np.median(here - before, 0), (shifts[t] - shifts[t - 1], 0), atol=0.15)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("more", [{}, {"windows": {"frames": 20}}])
+def test_a_saved_model_has_no_pictures_and_gives_the_same_tracks_with_its_video(more, tmp_path):
+    frames = images(frames=34 if more else 18)
+    model = everypoint.fit(frames, options=made.small("motion-model", 20) | more, device="cpu", on_cut="ignore")
+    model.save(tmp_path / "model.pt")
+    alone, again = (everypoint.load_model(tmp_path / "model.pt", video) for video in (None, frames))
+    assert model_at(alone.network, 0)[0].long_tracks.luma is None
+    tracks = model_at(again.network, 0)[0].long_tracks
+    expected = [half_size_luma(image) for image in enlarged(frames[: tracks.frames], tracks.size)]
+    np.testing.assert_array_equal(tracks.luma, expected)
+    np.testing.assert_array_equal(again.track(grid=4).xy, model.track(grid=4).xy)
+    assert np.isfinite(alone.track(grid=4).xy).all()
