@@ -23,6 +23,7 @@ from collections.abc import Sequence
 
 from everypoint import __version__
 from everypoint.base.host import system
+from everypoint.config.reading.addresses import is_address, refuse_address
 from everypoint.errors import EXIT_INTERRUPTED, EverypointError
 
 MODULES = (  # in the order of the help page
@@ -86,13 +87,24 @@ def parser() -> argparse.ArgumentParser:
     return root
 
 
+def _protect_addresses(words: Sequence[str]) -> None:
+    """Keep the password in a camera's address out of all messages, files and lists of processes."""
+    for number, word in enumerate(words):
+        if words[0] != "live":
+            refuse_address(word, "an argument")
+        elif is_address(word):
+            system.hide_argument(word, f"EVERYPOINT_ADDRESS_{number}")
+
+
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run one command and return the exit code: 0, 1 for an expected failure, 2 for wrong usage, 130 for Ctrl-C."""
     if arguments is None:
         os.environ["PYTHONSAFEPATH"] = "1"  # else spawned workers import modules from the working directory
         system.speak_utf8()
-    options = parser().parse_args(sys.argv[1:] or ["--help"] if arguments is None else arguments)
+    words = sys.argv[1:] or ["--help"] if arguments is None else arguments
     try:
+        _protect_addresses(words)
+        options = parser().parse_args(words)
         code = options.run(options)
         sys.stdout.flush()  # raises BrokenPipeError here; at exit it could no longer be caught
     except EverypointError as error:

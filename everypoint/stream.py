@@ -31,6 +31,7 @@ from everypoint.plugins import TrackerError
 from everypoint.trackers.causal import CausalTracker
 from everypoint.trackers.exposure import ExposureGuard
 from everypoint.trackers.refill import uncovered
+from everypoint.trackers.shots import LiveShots
 
 MIN_SIDE_PX = 8
 
@@ -94,9 +95,10 @@ class Stream:
         self._white = 0.0  # see checked_frame
         self._problems = {""}  # those that need no further warning
         self._sizes: deque[tuple[int, int]] = deque(maxlen=HISTORY_FRAMES + 1)  # of the last frames
+        self._shots, self._recent_shots = LiveShots(), deque[int](maxlen=HISTORY_FRAMES + 1)
         self._frame, self._next_id = -1, 0
         self._was_full = self._is_interrupted = False
-        self._ids, self._occluded_frames, self._restarted = np.zeros((3, 0), np.int64)
+        self._ids, self._occluded_frames, self._restarted, self._query_shots = np.zeros((4, 0), np.int64)
 
     @property
     def frame(self) -> int:
@@ -106,8 +108,9 @@ class Stream:
     @property
     def positions(self) -> Positions:
         """The points in the newest frame, including those that were added since it came."""
-        found = self._tracker.estimates()
-        return Positions(self._ids.copy(), index_to_raster(found.xy), found.visible, found.confidence)
+        found, in_shot = self._tracker.estimates(), self._query_shots == self._shots.current
+        xy = index_to_raster(found.xy)
+        return Positions(self._ids.copy(), xy, found.visible & in_shot, found.confidence * in_shot)
 
     @property
     def problem(self) -> str:
@@ -135,12 +138,15 @@ class Stream:
         self._is_interrupted = False
         self._frame += 1
         self._sizes.append(size)
+        if not self.problem:
+            self._shots.step(image, self._query_shots)
+        self._recent_shots.append(self._shots.current)
         self._white, self._restarted = white, self._ids[self._tracker.restarted]
         if self.problem not in self._problems:
             self._problems.add(self.problem)
             logger.warning("the picture is %s, so all points count as occluded until it recovers", self.problem)
         if (patience := self._options.patience) and not self.problem:
-            self._occluded_frames = np.where(self._tracker.estimates().visible, 0, self._occluded_frames + 1)
+            self._occluded_frames = np.where(self.positions.visible, 0, self._occluded_frames + 1)
             self._keep(self._occluded_frames < patience)
         if nodes is not None and (self._frame == 0 or not self.problem):
             self._fill(nodes, max(size) / self._options.grid)
@@ -163,6 +169,7 @@ class Stream:
         self._next_id += len(ids)
         self._ids = np.append(self._ids, ids)
         self._occluded_frames = np.append(self._occluded_frames, np.zeros_like(ids))
+        self._query_shots = np.append(self._query_shots, np.full_like(ids, self._recent_shots[-1 - ago]))
         return ids
 
     def remove(self, ids: ArrayLike) -> None:
@@ -178,6 +185,7 @@ class Stream:
         if not kept.all():
             self._tracker.keep(kept)
             self._ids, self._occluded_frames = self._ids[kept], self._occluded_frames[kept]
+            self._query_shots = self._query_shots[kept]
 
     def _frames_since(self, frame: int | None) -> int:
         """How many frames have come after the one in which points shall start."""

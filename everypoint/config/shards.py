@@ -8,7 +8,7 @@ from typing import Annotated, Any
 from pydantic import Field, NonNegativeInt, PositiveInt, ValidationError, ValidatorFunctionWrapHandler, WrapValidator
 
 from everypoint.config.base import Added, Options
-from everypoint.config.sources import refuse_address
+from everypoint.config.reading.addresses import refuse_address
 
 USUAL_SIZE = 200  # clips per shard that messages recommend
 

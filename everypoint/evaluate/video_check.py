@@ -18,6 +18,7 @@ from everypoint.geometry import raster_to_index, scale_raster
 
 # Ground truth has few points. A few steps are enough if one reading fails and another one clearly succeeds.
 MIN_STEPS, MIN_SHARE_OF_CAUSE = 8, 0.75
+MAX_SHARE_OF_OTHER_VIDEO = 0.3  # right labels of fast limbs can agree in only half of their steps
 MIN_LEAD = 1.1  # factor by which a later, less likely alternative must be better
 
 
@@ -80,6 +81,6 @@ def check_annotations_follow(
     agreement = flow.compare(placed(shares[used]), visible[used])
     if is_suspicious(agreement) and (found := likely_cause(flow, alternatives())):
         raise InputError(f"{name} does not follow its video", *found)
-    if agreement.contradicted:
+    if agreement.contradicted and agreement.share < MAX_SHARE_OF_OTHER_VIDEO:
         cure = "if it does belong to this video, add an array verified=True to it"
         raise InputError(f"{name} does not follow its video", f"only {agreement.describe()}", cure)

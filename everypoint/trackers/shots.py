@@ -2,12 +2,20 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Sequence
 
+import cv2
 import numpy as np
 
 from everypoint.base.artifacts.points import Corrections
 from everypoint.base.track_arrays import TracksWithError
+from everypoint.data.video.decoding.cuts import NEIGHBOURS, find_cuts
+
+SMALL_SIZE = (256, 192)  # width and height at which the frames of a stream are compared
+MIN_CUT_LEVELS = 12.0  # mean difference of two frames, below which the detector is not asked
+CUT_THRESHOLD, SAME_VIEW_THRESHOLD = 0.5, 0.2  # of its score
+REMEMBERED_SHOTS = 3
 
 
 def end_at_cuts(found: TracksWithError, labels: Corrections, cuts: Sequence[int], first: int = 0) -> None:
@@ -27,3 +35,39 @@ def end_at_cuts(found: TracksWithError, labels: Corrections, cuts: Sequence[int]
     has_label[shots, labels.column[labels.visible]] = True
     beyond = ~has_label[np.searchsorted(cuts, first + np.arange(frames), "right")]
     found.visible[beyond], found.confidence[beyond], found.error[beyond] = False, 0, np.nan
+
+
+class LiveShots:
+    """Numbers the shots of a stream, whose later frames are unknown.
+
+    A damaged frame or a hand before the lens then looks like a cut. So a shot continues if its last view returns.
+
+    Attributes:
+        current: the number of the newest frame's shot.
+    """
+
+    def __init__(self) -> None:
+        self.current, self._count = 0, 1
+        self._recent: deque[np.ndarray] = deque(maxlen=NEIGHBOURS + 2)  # small frames, which show the usual change
+        self._last_views: dict[int, np.ndarray] = {}  # of interrupted shots
+        self._change = 0.0  # between the last two frames
+
+    def step(self, frame: np.ndarray, with_points: np.ndarray) -> None:
+        """Take the next frame uint8 [H, W, 3]. Only the shots ``with_points`` are worth continuing."""
+        small, before = cv2.resize(frame, SMALL_SIZE), self._recent[-1] if self._recent else None
+        self._recent.append(small)
+        if before is None:
+            return
+        wanted = [shot for shot in self._last_views if shot in with_points][-REMEMBERED_SHOTS:]
+        self._last_views = {shot: self._last_views[shot] for shot in wanted}
+        returned = [
+            shot for shot in wanted if not find_cuts(np.array([self._last_views[shot], small]), SAME_VIEW_THRESHOLD)
+        ]
+        previous, self._change = self._change, cv2.norm(before, small, cv2.NORM_L1) / small.size
+        if returned or (self._change > max(MIN_CUT_LEVELS, previous) and self._ends_with_cut()):
+            self._last_views[self.current] = before
+            self.current, self._count = returned[0] if returned else self._count, self._count + 1
+            self._last_views.pop(self.current, None)
+
+    def _ends_with_cut(self) -> bool:
+        return len(self._recent) - 1 in find_cuts(np.array(self._recent), CUT_THRESHOLD)

@@ -64,9 +64,10 @@ def test_a_saved_model_answers_alone_and_with_its_video(model, tmp_path, caplog)
     assert np.array_equal(everypoint.load_model(path).track(POINTS).xy, model.track(POINTS, refine=False).xy)
     assert np.array_equal(everypoint.load_model(path, FRAMES).track(POINTS).xy, model.track(POINTS).xy)
     assert np.array_equal(everypoint.track(FRAMES, POINTS, checkpoint=path).xy, model.track(POINTS).xy)
+    everypoint.load_model(path, FRAMES ^ 1)  # as a copy in another format
     assert not caplog.text
-    everypoint.load_model(path, FRAMES[::-1])
-    assert "content differs" in caplog.text
+    with pytest.raises(InputError, match="is not a model of .* agree with the optical flow"):
+        everypoint.load_model(path, FRAMES[::-1])
     with pytest.raises(InputError, match="10 frames of 96x64, not 5 of 96x64"):
         everypoint.track(FRAMES[:5], POINTS, checkpoint=path)
     path.write_bytes(path.read_bytes()[:500])

@@ -74,7 +74,7 @@ def objects_of(marks: Sequence[Mark], drawn: Mapping[int, np.ndarray], meta: Vid
     :func:`numbers_of` gives the numbers. An empty image tells that no object is in its frame.
     Marks in those of the source's ``frames`` that are not in use are left out with a warning.
 
-    Raises :class:`InputError` for a mark outside the frame or the video.
+    Raises :class:`InputError` for a mark outside the frame or the video, or if the stride skips a whole object.
     """
     used = range(meta.start, meta.start + meta.stride * meta.frames, meta.stride)
     masks: dict[str, dict[int, Prompt]] = {}
@@ -90,6 +90,12 @@ def objects_of(marks: Sequence[Mark], drawn: Mapping[int, np.ndarray], meta: Vid
     if unused := sorted({mark.t for mark in marks if mark.t not in used and not mark.ends}):
         log.warning("the marks of objects in frame %s are left out, because it is not in use", some(unused, 3))
     present = masks.keys() | {mark.object for mark in marks if mark.t in used and not mark.ends}
+    for mark in marks:
+        if not mark.ends and mark.object not in present and used.start < mark.t < used.stop:
+            why = f"it is marked in frame {mark.t}, which a stride of {meta.stride} from frame {meta.start} skips"
+            raise InputError(
+                f"{_called(mark.object)} cannot be segmented", why, "mark a frame in use, or change stride"
+            )
     if len(present) > MOST_OBJECTS:
         why = f"it has {len(present)}, and up to {MOST_OBJECTS} can be segmented"
         raise InputError(f"{meta.name} has too many objects", why, "remove some, or use fewer frames")

@@ -16,7 +16,7 @@ from everypoint.base.artifacts.stored_tracks import DOUBTFUL, spreadsheet_safe
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.reading.text import WESTERN
 from everypoint.data.points.numbers import MISSING, Numbers
-from everypoint.data.points.table import Table
+from everypoint.data.points.table import SOURCE_FRAME, Table, plain
 from everypoint.data.points.units import FROM_1, name_and_unit, unit_in
 from everypoint.data.points.visibility import Status, Visibility
 from everypoint.data.video.paths import shown
@@ -65,28 +65,29 @@ def units_of(table: Table) -> tuple[str, ...]:
 def read_rows(table: Table, visibility: Visibility | None = None) -> Rows:
     """The rows of a table that are not unsure, each checked for itself. A row without an id is named by its line."""
     numbers, tracks, visibility = Numbers(), dict[str, int](), visibility or Visibility(table)
-    track, lines, ts, seen = (array("q") for _ in range(4))
+    track, lines, ts, statuses = (array("q") for _ in range(4))
     xs, ys = array("d"), array("d")
     t, x, y = (table.columns[name] for name in "txy")
     for line, name, cells in rows_of(table):
-        number, status = tracks.setdefault(name, len(tracks)), visibility.of(cells, line)
-        if status == Status.UNSURE:
-            continue
-        is_blank = status == Status.OCCLUDED and all(cells[k].strip().lower() in MISSING for k in (x, y))
+        status = visibility.of(cells, line)
+        is_blank = status != Status.VISIBLE and all(cells[k].strip().lower() in MISSING for k in (x, y))
         hidden = is_blank or status == Status.ABSENT
         for values, column, text in ((xs, "x", cells[x]), (ys, "y", cells[y])):
             value = math.nan if hidden else numbers.read(text.strip(), line)
             if not math.isfinite(value) and not hidden:
                 raise table.wrong(line, f"{column} is {shown(text.strip())[:40]!r}, which is not a number")
             values.append(value)
-        track.append(number)
+        track.append(tracks.setdefault(name, len(tracks)))
         lines.append(line)
         ts.append(frame_of(cells[t], numbers, table, line))
-        seen.append(status == Status.VISIBLE)
+        statuses.append(status)
     if doubt := numbers.doubt():
         raise table.wrong(*doubt)
-    line_numbers, frames, x_all, y_all = (np.asarray(column) for column in (lines, ts, xs, ys))
-    return Rows(list(tracks), np.asarray(track), line_numbers, frames, x_all, y_all, np.asarray(seen) > 0)
+    columns = [np.asarray(column) for column in (track, lines, ts, xs, ys)]
+    visible, unsure = np.equal(statuses, Status.VISIBLE), np.equal(statuses, Status.UNSURE)
+    if plain(table.header[t]) == SOURCE_FRAME:  # a row that somebody has picked from tracks.csv is meant as a query
+        visible |= unsure & (np.bincount(columns[0])[columns[0]] == 1)
+    return Rows(list(tracks), *(column[visible | ~unsure] for column in (*columns, visible)))
 
 
 def frame_of(text: str, numbers: Numbers, table: Table, line: int) -> int:
@@ -165,9 +166,9 @@ def warn_of(table: Table, rows: Rows) -> None:
         log.warning("%s has no column id, so points are named by their lines", table.name)
     alike: dict[str, str] = {}
     for name in rows.ids:
-        plain = " ".join(unicodedata.normalize("NFKC", name).casefold().replace("\0", " ").split()).rstrip(" .")
-        if alike.setdefault(plain, name) != name:
-            log.warning("%s: %r and %r are two tracks; are they the same?", table.name, alike[plain], name)
+        key = " ".join(unicodedata.normalize("NFKC", name).casefold().replace("\0", " ").split()).rstrip(" .")
+        if alike.setdefault(key, name) != name:
+            log.warning("%s: %r and %r are two tracks; are they the same?", table.name, alike[key], name)
 
 
 def outside_frame(what: str, x: float, y: float, meta: VideoMeta) -> InputError:

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from everypoint.base.artifacts.stored_tracks import Tracks
 from everypoint.base.artifacts.video import VideoMeta, hashes_conflict, load_meta
 from everypoint.base.artifacts.weights import is_model_file
 from everypoint.config.base import method_from
@@ -20,8 +21,10 @@ from everypoint.config.presets import existing_options, load_preset, preset_name
 from everypoint.config.reading.checking import checked, deep_merge
 from everypoint.config.trackers import ModelPreset
 from everypoint.config.variants import runs_of
+from everypoint.correspondences.flow.agreement import FlowReference
 from everypoint.data.video.decoding.decode import STILL_FPS
 from everypoint.errors import ArtifactError, InputError
+from everypoint.geometry import raster_to_index, scale_raster
 from everypoint.motion.files import load_model
 from everypoint.motion.model import VideoModel
 from everypoint.motion.windows import WindowedModel
@@ -97,12 +100,23 @@ def footage_for(saved: Saved, video: Video, fps: float, frames: Mapping[str, Any
     own = {} if is_results(video) else frames_options(saved.meta, resized=saved.resized)
     footage = open_footage(video, fps, own | changed(frames), "open_clip", saved.preset)
     check_frames(saved, footage.meta)
-    if hashes_conflict(saved.meta.source_hash, footage.meta.source_hash):
-        names = saved.path, saved.meta.name, footage.meta.name
-        logger.warning("%s was fitted to %s, whose content differs from that of %s", *names)
-    elif saved.model.inference and not changed(frames):  # the fit may have had another threshold for cuts
+    is_same = not hashes_conflict(saved.meta.source_hash, footage.meta.source_hash)
+    if is_same and saved.model.inference and not changed(frames):  # the fit may have had another threshold for cuts
         return replace(footage, meta=replace(footage.meta, cuts=saved.meta.cuts))
     return footage
+
+
+def check_motion(saved: Saved, footage: Footage, tracks: Tracks) -> None:
+    """Raise :class:`InputError` if a model's own ``tracks`` contradict a video that has another hash than its own."""
+    meta = footage.meta
+    xy = raster_to_index(scale_raster(tracks.xy, meta.original_size, meta.size))
+    agreement = FlowReference(footage.frames, meta.cuts).compare(xy, tracks.visible)
+    if agreement.contradicted:
+        why = f"it was fitted to {saved.meta.name}, and only {agreement.describe()}"
+        raise InputError(f"{saved.path} is not a model of {meta.name}", why, "use that video, or fit the model again")
+    if not agreement.confirmed:  # a video without motion shows nothing
+        names = saved.path, saved.meta.name, meta.name
+        logger.warning("%s was fitted to %s, whose content differs from that of %s", *names)
 
 
 def blank_footage(saved: Saved) -> Footage:

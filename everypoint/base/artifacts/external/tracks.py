@@ -14,6 +14,7 @@ import numpy as np
 from everypoint.base.artifacts.external import names
 from everypoint.base.artifacts.external.containers import UNNAMED, Arrays, load_arrays
 from everypoint.base.artifacts.external.visibility import THRESHOLD, Visibility, known_labels, read_visibility
+from everypoint.base.artifacts.horizons import MAX_POSITIONS
 from everypoint.errors import InputError, shown, some
 
 MAX_TRACKS_OF_MAPS = 2**14  # dense maps are sampled on a grid with at most this many points
@@ -96,7 +97,23 @@ def tracks_in(arrays: Arrays, source: str, *, truth: bool = False) -> ExternalTr
         used = " and ".join(visibility.arrays)
         logger.warning("%s: the visibility comes from %s; not used: %s", source, shown(used), shown(some(unused, 3)))
     tracks = ExternalTracks(source, xy, visibility, _queries(source, arrays), _frame_size(source, arrays) or frame_size)
-    return replace(tracks, known=known_labels(source, masks, ~tracks.visible()))
+    tracks = replace(tracks, known=known_labels(source, masks, ~tracks.visible()))
+    return _in_source_frames(tracks, arrays["source_frames"]) if truth and "source_frames" in arrays else tracks
+
+
+def _in_source_frames(tracks: ExternalTracks, frames: np.ndarray) -> ExternalTracks:
+    """Expand our export [N, T] of some ``frames`` to all frames up to the last, with unknown labels in the others."""
+    is_valid = frames.shape == tracks.xy.shape[1:2] and frames.dtype.kind in "iu"
+    if not is_valid or frames[0] < 0 or (frames[1:] <= frames[:-1]).any():
+        raise InputError(f"{tracks.source} cannot be used", "source_frames must have one rising number per frame")
+    if len(tracks.xy) * int(frames[-1]) > MAX_POSITIONS:
+        raise InputError(f"{tracks.source} is too large", f"it would have more than {MAX_POSITIONS:,} positions")
+    every = np.arange(frames[-1] + 1)
+    nearest = np.searchsorted(frames, every)
+    known = np.isin(every, frames) & np.ones((len(tracks.xy), 1), bool)
+    known &= True if tracks.known is None else tracks.known[:, nearest].astype(bool)
+    visibility = tracks.visibility and tracks.visibility._replace(probability=tracks.probability[:, nearest])
+    return replace(tracks, xy=tracks.xy[:, nearest], visibility=visibility, known=known)
 
 
 def _without_masks(arrays: Arrays, xy: np.ndarray, truth: bool) -> tuple[Arrays, Arrays]:

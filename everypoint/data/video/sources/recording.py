@@ -10,7 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, TypeGuard, cast
 
-from everypoint.config.sources import refuse_address
+from everypoint.config.reading.addresses import refuse_address
 from everypoint.data.video.sources.beside import Beside
 from everypoint.data.video.sources.discover import Entry, only_entry
 from everypoint.data.video.sources.names import safe_name

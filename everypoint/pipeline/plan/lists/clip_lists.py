@@ -12,7 +12,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from everypoint.config.sources import ListOptions, refuse_address
+from everypoint.config.reading.addresses import refuse_address
+from everypoint.config.sources import ListOptions
 from everypoint.data.points.table import SEPARATORS, Sheet, Table, plain
 from everypoint.data.video.paths import VIDEO_SUFFIXES, bytes_of
 from everypoint.data.video.sources.beside import TABLES, WORKBOOKS, labels_advice

@@ -12,14 +12,18 @@ import pytest
 
 import everypoint
 from everypoint.base.artifacts.video import VideoMeta
+from everypoint.data.marks.mark import Mark
 from everypoint.data.marks.reading import read_marks
 from everypoint.data.points.queries_csv import Place, places_of, writable_file, write_tracks
 from everypoint.data.points.reading import read_labels
+from everypoint.data.video.annotations import load_annotations
 from everypoint.data.video.sources.discover import only_entry
 from everypoint.errors import ConfigError, InputError
 from everypoint.pipeline.clip.label_arguments import read_points
+from everypoint.pipeline.clip.objects import marked_objects
 from tests.unit.applications.measure.made import tracks_of
 from tests.unit.interfaces.viewer import made
+from tests.unit.trackers.live.scenes import sliding
 
 META = VideoMeta("clip", "clip", "", 25.0, 60, 48, 64, 48, 64)
 EXACT_PX = 0.001  # tables have three decimals
@@ -61,8 +65,16 @@ def test_every_export_reads_back_under_any_start_and_stride(kind, tmp_path):
             np.testing.assert_allclose(shown, expected, atol=EXACT_PX)
 
 
+def test_exported_annotations_keep_their_frames(tmp_path):
+    tracks = tracks_of(np.full((3, 2, 2), 24.0), "ab", size=(48, 64))
+    dataclasses.replace(tracks, meta=tracks.meta | {"start": 4, "stride": 2}).export("tapvid", tmp_path / "a.npz")
+    points, occluded = load_annotations(tmp_path / "a.npz")
+    assert np.flatnonzero(np.isfinite(points[0, :, 0])).tolist() == [4, 6, 8]
+    assert not occluded.any()
+
+
 def test_a_row_of_tracks_csv_gives_its_own_track_again(tmp_path):
-    clip = everypoint.open_clip(made.make_video(tmp_path / "clip"), "draft", start=2, stride=2)
+    clip = everypoint.open_clip(np.array(sliding(10, 0.5)), "draft", start=2, stride=2)
     first = clip.track([(0, 30, 20)], ["nose"])
     first.export("csv", tmp_path / "tracks.csv")
     row = pandas.read_csv(tmp_path / "tracks.csv").iloc[[2]]
@@ -157,6 +169,8 @@ def test_a_point_that_the_stride_skips_is_refused():
     with pytest.raises(InputError, match="'tail'.*frame 7, which a stride of 5 .*label it in frame 5"):
         read_points(table, dataclasses.replace(META, stride=5, frames=6), None)
     assert read_points(table, dataclasses.replace(META, stride=7, frames=6), None).ids == ["nose", "tail"]
+    with pytest.raises(InputError, match="frame 7, which a stride of 5"):
+        marked_objects([Mark("dog", 7, 10, 20)], None, dataclasses.replace(META, stride=5, frames=6), None)
 
 
 def test_a_scale_or_lens_of_another_size_is_refused():

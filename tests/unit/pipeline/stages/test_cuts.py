@@ -19,6 +19,7 @@ from everypoint.motion.files import save_model
 from everypoint.pipeline.stages import frames, tracks
 from everypoint.trackers.preview import Rank
 from tests.unit.motion.inputs.long_tracks import made
+from tests.unit.trackers.live.scenes import texture
 
 CUT = 5
 # The second shot shows the same view in other colours, so a tracker alone would follow the points into it.
@@ -85,3 +86,18 @@ def test_the_viewer_applies_cuts_to_the_tracks_that_it_has_and_to_later_ones():
     board.set_cuts([CUT])
     board.write(keys[1:], 0, visible, Rank.DRAFT)
     assert board.rows(keys).visible.tolist() == [[True, False]] * CUT + [[False, True]] * CUT
+
+
+@pytest.mark.slow
+def test_a_stream_shows_no_point_in_another_shot_even_on_a_copy_of_its_surroundings():
+    first, second = texture((192, 256), 0), texture((192, 256), 1) // np.uint8([1, 2, 3])
+    second[60:100, 80:120] = first[60:100, 80:120]
+    stream = everypoint.Stream(threads=1)
+    stream.step(first)
+    stream.add([(100, 80)])
+    shown = [stream.step(frame).visible.tolist() for frame in (first, second, second)]
+    stream.add([(30, 30), (100, 80)], frame=1)
+    stream.add([(200, 150)])
+    shown += [stream.step(frame).visible.tolist() for frame in (second, first, first)]
+    assert shown[:4] == [[True], [False], [False], [False, False, False, True]]
+    assert shown[-1] == [True, True, True, False]

@@ -95,7 +95,7 @@ def test_a_query_frame_outside_the_video(folder):
 
 
 def test_queries_of_a_file_count_source_frames(folder):
-    (folder / "q.csv").write_text("t,x,y,id\n3,10,20,a\n7,1.5,2.5,b\n4,5,5,c\n")
+    (folder / "q.csv").write_text("t,x,y,id\n3,10,20,a\n7,1.5,2.5,b\n1,5,5,c\n")
     used = meta(frames=4, start=3, stride=2)  # source frames 3, 5, 7, 9
     (queries, ids, sets), _, _, _ = stage.collect(
         entry(folder, queries=folder / "q.csv"), used, QueryOptions(), EvaluateOptions()
@@ -157,7 +157,7 @@ def test_annotations_of_another_video_are_refused_unless_verified(tmp_path):
     (tmp_path / "clip").mkdir()
     for t, image in enumerate(frames):
         cv2.imwrite(str(tmp_path / "clip" / f"{t}.png"), image)
-    save_video(tmp_path / "frames", frames, meta(10, frames.shape[1:3]))
+    save_video(tmp_path / "frames", frames, meta(10, frames.shape[1:3], height=64, width=96))
     start = np.random.default_rng(0).uniform(0.45, 0.55, (40, 1, 2))
     arrays = {"points": start - 0.04 * np.arange(10)[:, None], "occluded": np.zeros((40, 10), bool)}
     files = {"frames": str(tmp_path / "frames" / "frames.npy"), "output": str(tmp_path / "queries" / "queries.npz")}
