@@ -32,8 +32,8 @@ ORDERS = {
     "everypoint.config": (
         "cost extensions precision",
         "base",
-        "depth experiment features flow models optimize published reading sections shards sources trained windows",
-        "applications matches tracking",
+        "depth experiment features flow models optimize published reading sections sources trained windows",
+        "applications matches shards tracking",
         "cotracker_cost user",
         "trackers",
         "effects extensions.used inference",
