@@ -1,4 +1,4 @@
-"""YAML as people write it: numbers mean what they look like, and a mistake is explained without YAML's own terms.
+"""YAML as people write it: numbers mean what they look like, and keys are text.
 
 YAML 1.1 reads ``0010`` as 8 and ``1:30`` as 90, so the workflow refuses a ``--configfile`` that Snakemake would
 misread.
@@ -14,11 +14,10 @@ from typing import Any
 import yaml
 
 from everypoint.config.reading.text import decoded
-from everypoint.config.reading.yaml_mistakes import explained
 from everypoint.errors import ConfigError
 
 DEEPEST = 50  # levels of a configuration; it has eight
-MOST_ADDED = 1_000_000  # characters that aliases may add to a configuration
+MOST_VALUES = 1_000_000  # of a configuration, with its aliases written out
 
 _TEXT = "tag:yaml.org,2002:str"
 _NUMBERS = {  # without YAML 1.1's octal 0010, its 1:30 in the base of 60, and its dates
@@ -62,14 +61,16 @@ def read_yaml(path: str | os.PathLike[str]) -> dict[str, Any]:
         raise ConfigError(f"{path} cannot be read", error.strerror or str(error)) from error
     text = decoded(data, str(path), ConfigError).text
     try:
-        _check_brackets(text)
-        value = _constructed(text, path)
-    except RecursionError as error:
-        why = f"lists or mappings lie more than {DEEPEST} deep in each other"
-        raise ConfigError(f"{path} cannot be used", why, "close the brackets that are open") from error
+        _check_size(text, path)
+        value = yaml.load(text, _StrictLoader)
+    except yaml.MarkedYAMLError as error:
+        mark, lines = error.problem_mark, [*re.split(r"\r\n|\r|\n", text), ""]
+        why = f"{error.problem} in {short(lines[mark.line])}"  # whose repr shows tabs and no-break spaces
+        if error.context_mark and error.context_mark.line != mark.line:
+            why += f", {error.context} that begins in line {error.context_mark.line + 1}"
+        raise ConfigError(f"{path} line {mark.line + 1}, column {mark.column + 1} is not valid YAML", why) from error
     except yaml.YAMLError as error:
-        where, why, cure = explained(text, error)
-        raise ConfigError(f"{path}{where} is not valid YAML", why, cure) from error
+        raise ConfigError(f"{path} is not valid YAML", str(error).splitlines()[0]) from error
     if value is None:
         return {}
     if not isinstance(value, dict):
@@ -86,45 +87,20 @@ def short(value: Any) -> str:
     return text if len(text) <= 60 else text[:57] + "..."
 
 
-def _check_brackets(text: str) -> None:
-    """RecursionError where YAML is nested too deep for its parser in C, which would end the process."""
-    depth = 0
+def _check_size(text: str, path: str | os.PathLike[str]) -> None:
+    """Refuse what would crash the parser by its depth, or fill the memory: a few aliases can stand for terabytes."""
+    values, opened, anchored = 0, [], {}  # opened: the anchor of each open collection, and the values before it
     for event in yaml.parse(text, _StrictLoader):
-        depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
-        if depth > DEEPEST:
-            raise RecursionError
-
-
-def _constructed(text: str, path: str | os.PathLike[str]) -> Any:
-    """The value of a YAML text. Its aliases are measured first: a few lines of them can stand for terabytes."""
-    loader = _StrictLoader(text)
-    try:
-        node = loader.get_single_node()
-        if node is None:
-            return None
-        if _extent(node, DEEPEST, {})[1] > MOST_ADDED + 2 * len(text):
-            why = f"its aliases (*NAME) stand for more than {MOST_ADDED:,} characters"
-            raise ConfigError(f"{path} cannot be used", why, "write out what you need")
-        return loader.construct_document(node)
-    finally:
-        loader.dispose()
-
-
-def _extent(node: yaml.Node, left: int, known: dict[yaml.Node, tuple[int, int]]) -> tuple[int, int]:
-    """Levels and characters of a YAML node with every alias written out; RecursionError beyond ``left`` levels.
-
-    An alias may stand in many places, or inside of itself; ``known`` remembers the nodes that were measured.
-    """
-    if isinstance(node, yaml.ScalarNode):
-        return 0, len(node.value) + 1
-    if node not in known and left > 0:
-        pairs = isinstance(node, yaml.MappingNode)
-        parts = [part for pair in node.value for part in pair] if pairs else node.value
-        extents = [_extent(part, left - 1, known) for part in parts]
-        known[node] = 1 + max((levels for levels, _ in extents), default=0), 1 + sum(size for _, size in extents)
-    if node not in known or known[node][0] > left:
-        raise RecursionError
-    return known[node]
+        if isinstance(event, yaml.CollectionStartEvent):
+            opened.append((event.anchor, values))
+            anchored[event.anchor] = MOST_VALUES  # for an alias inside its own collection
+        elif isinstance(event, yaml.CollectionEndEvent):
+            anchor, before = opened.pop()
+            anchored[anchor] = values - before
+        values += anchored.get(event.anchor, 1) if isinstance(event, yaml.AliasEvent) else 1
+        if len(opened) > DEEPEST or values > MOST_VALUES:
+            why = f"it has more than {DEEPEST} levels, or with its aliases (*NAME) more than {MOST_VALUES:,} values"
+            raise ConfigError(f"{path} cannot be used", why)
 
 
 for _tag, _pattern in _NUMBERS.items():

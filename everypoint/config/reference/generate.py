@@ -118,7 +118,7 @@ def reference_markdown() -> str:
         "| what | up to | beyond that |\n|---|---|---|\n"
         "| a video | 100,000 frames in use, each of up to 65 million pixels | refused before it is decoded |\n"
         "| a table beside a video | 200 MB, about five million rows | refused before it is read |\n"
-        "| a configuration | 50 levels, and aliases that stand for a million characters | refused |\n\n"
+        "| a configuration | 50 levels, and a million values with its aliases written out | refused |\n\n"
         "The time and memory of reading a table grow with its rows, and no faster.\n",
         "## Presets\n\nA preset is a [named method](methods.md) with its options. `methods` lists those of a run. "
         "`overrides` "

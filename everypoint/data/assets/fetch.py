@@ -18,7 +18,6 @@ from everypoint.data.assets.cache import (
     named_folder,
     remember,
 )
-from everypoint.data.assets.download import download
 from everypoint.data.assets.hub import address, in_hub_cache, link_or_copy
 from everypoint.data.assets.registry import Asset, AssetSource, HubFile, PackageSource, UrlSource, asset, registry
 from everypoint.errors import AssetError, EverypointError, ResourceError
@@ -173,6 +172,8 @@ def _require_licence(item: Asset, accepted: bool) -> None:
 
 def _download(item: Asset, source: UrlSource | PackageSource, folder: str | os.PathLike[str] | None) -> Path:
     """Download from one source. The file gets its final name only after its bytes were checked."""
+    from everypoint.data.assets.download import download  # whose network libraries are slow to import
+
     path = cache_path(item, folder)
     with locked(path):
         if not _is_cached(item, path):  # another process may have been faster

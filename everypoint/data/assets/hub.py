@@ -12,7 +12,6 @@ from http import HTTPStatus
 from pathlib import Path
 
 from everypoint.data.assets.registry import HubFile
-from everypoint.data.assets.web import download_url, partial_file
 from everypoint.errors import AssetError
 
 log = logging.getLogger(__name__)
@@ -45,6 +44,8 @@ def download_from_hub(file: HubFile, target: Path, label: str, *, shared: bool) 
     import huggingface_hub as hub
     from huggingface_hub.errors import HfHubHTTPError
     from huggingface_hub.utils import build_hf_headers
+
+    from everypoint.data.assets.web import download_url, partial_file
 
     url = address(file)
     for left in target.parent.glob(f"{PRIVATE}*"):  # by killed processes: the caller holds the lock of this folder

@@ -4,20 +4,16 @@ from __future__ import annotations
 
 import email.utils
 import hashlib
-import http.client
 import logging
 import math
 import os
 import re
-import ssl
 import time
-import urllib.error
-import urllib.request
 from http import HTTPStatus
 from pathlib import Path
-from typing import Any
 
-import truststore
+import httpx2
+import tenacity
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.host.progress import Progress
@@ -27,12 +23,10 @@ from everypoint.errors import AssetError
 log = logging.getLogger(__name__)
 
 TIMEOUT = 30.0  # seconds without a byte from a server
-PAUSES = (1.0, 5.0)  # seconds after the first and the second attempt in a row that brought nothing
+PAUSE, ATTEMPTS = 3.0, 3  # seconds between attempts, and how many in a row may bring nothing
 LONGEST_PAUSE = 600.0  # seconds; a server that requests more is given up
 WRITE = os.O_WRONLY | os.O_CREAT | getattr(os, "O_BINARY", 0)  # neither truncates nor appends
 BLOCK = 1_000_000  # bytes
-# Errors of the connection, as opposed to those of the disk, which are OSErrors too.
-NETWORK_ERRORS = (urllib.error.URLError, http.client.HTTPException, ConnectionError, TimeoutError, ssl.SSLError)
 TEMPORARY = (HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_MANY_REQUESTS, HTTPStatus.REQUESTED_RANGE_NOT_SATISFIABLE)
 
 
@@ -44,44 +38,49 @@ def partial_file(url: str, folder: Path) -> Path:
 def download_url(url: str, target: Path, label: str, authorization: str = "") -> None:
     """Write the file at an address to ``target``. Only attempts that bring no new byte count as failures.
 
-    The header ``authorization`` goes to this address alone, never to one that it redirects to.
+    The header ``authorization`` does not follow a redirect to another host.
     Raises :class:`AssetError` if the server refuses, or after three failures in a row.
     """
     part = partial_file(url, target.parent)
-    failures = 0
-    while True:
-        before = _size(part)
-        try:
-            _receive(url, part, label, authorization)
-            patiently(os.replace, part, target)
-            break
-        except (*NETWORK_ERRORS, FileNotFoundError) as error:  # without locks, another process may take the file
-            failures = 0 if _size(part) > before else failures + 1
-            reason = str(error.reason if type(error) is urllib.error.URLError else error) or type(error).__name__
-            pause = _pause(error, failures)
-            if pause is None:
-                kept = f", and the next try continues after {_size(part)} bytes" if _size(part) else ""
-                raise AssetError(f"{url} cannot be downloaded", reason + kept) from error
-            if getattr(error, "code", None) == HTTPStatus.REQUESTED_RANGE_NOT_SATISFIABLE:
-                part.unlink(missing_ok=True)
-            log.info("%s: %s; trying again in %.0f s", label, reason, pause)
-            time.sleep(pause)
+    sizes = [_size(part)]  # before each attempt
+
+    def is_hopeless(state: tenacity.RetryCallState) -> bool:
+        sizes.append(_size(part))
+        is_stuck = len(sizes) > ATTEMPTS and sizes[-1] <= sizes[-1 - ATTEMPTS]
+        return is_stuck or state.upcoming_sleep > LONGEST_PAUSE
+
+    attempts = tenacity.Retrying(
+        retry=tenacity.retry_if_exception(_may_pass),
+        wait=_pause,
+        stop=is_hopeless,
+        before_sleep=tenacity.before_sleep_log(log, logging.INFO),
+        reraise=True,
+    )
+    try:
+        for attempt in attempts:
+            with attempt:
+                _receive(url, part, label, {"Authorization": authorization} if authorization else {})
+                patiently(os.replace, part, target)
+    except (httpx2.HTTPError, FileNotFoundError) as error:
+        reason = f"HTTP Error {error.response.status_code}" if isinstance(error, httpx2.HTTPStatusError) else str(error)
+        kept = f", and the next try continues after {_size(part)} bytes" if _size(part) else ""
+        raise AssetError(f"{url} cannot be downloaded", reason + kept) from error
     _validator_file(part).unlink(missing_ok=True)
 
 
-def _pause(error: Exception, failures: int) -> float | None:
-    """The seconds before the next attempt; None if there is to be none."""
-    if failures > len(PAUSES):
-        return None
-    pause = PAUSES[max(failures - 1, 0)]
-    if not isinstance(error, urllib.error.HTTPError):
-        return pause
-    if error.code < HTTPStatus.INTERNAL_SERVER_ERROR and error.code not in TEMPORARY:
-        return None
-    pause = max(pause, _seconds(error.headers.get("Retry-After", "").strip()))
-    if limit := re.search(r";\s*r=0\s*;\s*t=(\d+)", error.headers.get("RateLimit", "")):  # none remain for t seconds
-        pause = max(pause, float(limit[1]) + 1)  # t is rounded
-    return pause if pause <= LONGEST_PAUSE else None
+def _may_pass(error: BaseException) -> bool:
+    """Whether another attempt may succeed. Without locks, another process may have taken the file."""
+    if isinstance(error, httpx2.HTTPStatusError):
+        return error.response.is_server_error or error.response.status_code in TEMPORARY
+    return isinstance(error, (httpx2.TransportError, FileNotFoundError))
+
+
+def _pause(state: tenacity.RetryCallState) -> float:
+    """The seconds before the next attempt, which the server may prescribe."""
+    error = state.outcome.exception() if state.outcome else None
+    headers = error.response.headers if isinstance(error, httpx2.HTTPStatusError) else httpx2.Headers()
+    limit = re.search(r";\s*r=0\s*;\s*t=(\d+)", headers.get("RateLimit", ""))  # none remain for t seconds, rounded
+    return max(PAUSE, _seconds(headers.get("Retry-After", "").strip()), float(limit[1]) + 1 if limit else 0)
 
 
 def _seconds(retry_after: str) -> float:
@@ -92,21 +91,20 @@ def _seconds(retry_after: str) -> float:
     return email.utils.mktime_tz(date) - time.time() if date else 0.0
 
 
-def _receive(url: str, part: Path, label: str, authorization: str) -> None:
+def _receive(url: str, part: Path, label: str, credentials: dict[str, str]) -> None:
     """Write what is missing of the file, or all of it if the server sends no parts or the file has changed there.
 
     Bytes are written at their positions, not appended, so two processes without a lock write the same file.
     """
     received, note = _size(part), _validator_file(part)
     validator = note.read_text(encoding="utf-8") if received and note.is_file() else ""
-    headers = {"User-Agent": "everypoint"} | ({"Range": f"bytes={received}-"} if received else {})
+    headers = {"User-Agent": "everypoint", "Accept-Encoding": "identity"} | credentials
+    headers |= {"Range": f"bytes={received}-"} if received else {}
     headers |= {"If-Range": validator} if validator else {}
-    request = urllib.request.Request(url, headers=headers)
-    if authorization:
-        request.add_unredirected_header("Authorization", authorization)
-    certificates = truststore.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # python.org's Python for macOS has none of its own
-    with urllib.request.urlopen(request, timeout=TIMEOUT, context=certificates) as response:
-        if response.status != HTTPStatus.PARTIAL_CONTENT:
+    with httpx2.stream("GET", url, headers=headers, timeout=TIMEOUT, follow_redirects=True) as response:
+        if response.status_code == HTTPStatus.REQUESTED_RANGE_NOT_SATISFIABLE:
+            part.unlink(missing_ok=True)
+        if response.raise_for_status().status_code != HTTPStatus.PARTIAL_CONTENT:
             received = 0
             if validator != (current := _validator(response.headers)):
                 if validator:
@@ -120,15 +118,13 @@ def _receive(url: str, part: Path, label: str, authorization: str) -> None:
             if _size(part) < received:
                 raise FileNotFoundError(f"{part} was removed")
             file.seek(received)
-            while block := response.read1(BLOCK):  # read() would lose the last bytes before a reset
+            for block in response.iter_bytes():
                 received += file.write(block)
                 progress.advance(math.ceil(received / BLOCK) - progress.done)
-            if received < expected:
-                raise ConnectionError(f"the connection closed after {received} of {expected} bytes")
             file.truncate()
 
 
-def _validator(headers: Any) -> str:
+def _validator(headers: httpx2.Headers) -> str:
     """What identifies this version of the file in a header If-Range, which takes no weak tag."""
     tag = headers.get("ETag", "")
     return tag if tag.startswith('"') else headers.get("Last-Modified", "")

@@ -74,7 +74,7 @@ def test_a_broken_download_goes_on_where_it_stopped(server: Server, cache: Path)
 def test_a_connection_that_keeps_breaking_at_one_place_publishes_nothing(server: Server, cache: Path) -> None:
     server.files["/thing.bin"] = DATA
     server.faults["/thing.bin"] = [lambda handler, data: handler.answer(200, data, cut=70_000)] * 4
-    with pytest.raises(AssetError, match="closed after 70000 of 200000 bytes"):
+    with pytest.raises(AssetError, match="received 70000 bytes, expected 200000"):
         fetch_asset(an_asset(server.url("/thing.bin")))
     assert leftovers(cache) == []
 
@@ -94,7 +94,7 @@ def test_a_web_page_is_refused_if_the_hash_is_unknown(server: Server, cache: Pat
 
 
 def test_a_missing_file_is_not_requested_again(server: Server, cache: Path) -> None:
-    with pytest.raises(AssetError, match="404: Not Found"):
+    with pytest.raises(AssetError, match="HTTP Error 404"):
         fetch_asset(an_asset(server.url("/thing.bin"), data=DATA))
     assert len(server.seen) == 1
 

@@ -87,7 +87,7 @@ def test_what_the_hubs_client_gives_up_is_downloaded_from_the_same_mirror(mirror
 
     def to_storage(handler, data):
         server.tokens.append(handler.headers.get("Authorization"))
-        handler.answer(302, b"", headers={"Location": server.url("/storage")})
+        handler.answer(302, b"", headers={"Location": server.url("/storage").replace("127.0.0.1", "localhost")})
 
     server.files["/storage"], server.faults["/storage"] = DATA, server.faults[PATH]
     server.faults[PATH] = [lambda handler, data: None, to_storage]  # first the connection closes without an answer

@@ -81,9 +81,9 @@ def test_rows_are_means_over_the_steps_since_the_last_row(tmp_path):
 
 
 @pytest.mark.slow
-def test_training_lowers_the_loss(undisturbed):
-    """On the same batches: the rows are means over different ones, which vary more than 24 steps gain."""
-    state, rows = undisturbed
+def test_training_lowers_the_loss(tmp_path):
+    """On the same batches: the rows are means over different ones, which vary more than a short run gains."""
+    state, rows = run(tmp_path, preset=tiny_preset(steps=200, learning_rate=1e-2)).state(), jsonl(tmp_path)
     made = trainer(tiny_preset())
     batches = [copy.deepcopy(made.draw(step)) for step in range(STEPS)]
 
