@@ -90,7 +90,7 @@ def changed(preset, path):
     ):
         keys = functools.reduce(lambda inner, key: {key: inner}, reversed(path.split(".")), value)
         try:
-            if (other := changed_preset(preset, "", keys, "test")) != preset:
+            if (other := changed_preset(preset, keys, "test")) != preset:
                 return other
         except ConfigError:
             continue
@@ -157,7 +157,7 @@ def one_start(monkeypatch):
 @pytest.mark.parametrize("name", [name for name in MODELS if name != "omnimotion-raft"])
 def test_an_option_of_the_training_changes_the_fit_exactly_if_no_warning_names_it(name, one_start):
     """The two presets that are left out train as motion-model and omnimotion-fast do."""
-    preset = all_ignored = changed_preset(load_preset(name), name, SMALL, "test", only_known=True)
+    preset = all_ignored = changed_preset(load_preset(name), SMALL, "test", only_known=True)
     before = list(outcomes(preset))
     silent = []
     for path in filter(TRAINING.match, paths_of(preset)):
