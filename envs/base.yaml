@@ -27,7 +27,7 @@ dependencies:
       - rich==15.0.0
       - scipy==1.17.1
       - sleap-io==0.9.5
+      - tenacity==9.2.1
       - tifffile==2026.3.3
       - tqdm==4.70.1
-      - truststore==0.10.5
       - tzdata==2026.6

@@ -23,11 +23,11 @@ dependencies:
       - safetensors==0.8.0
       - scipy==1.17.1
       - tensorboard==2.21.0
+      - tenacity==9.2.1
       - tifffile==2026.3.3
       - timm==1.0.31
       - torch==2.11.0
       - torchvision==0.26.0
       - tqdm==4.70.1
-      - truststore==0.10.5
       - transformers==5.23.0
       - tzdata==2026.6
