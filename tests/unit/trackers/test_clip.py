@@ -93,7 +93,7 @@ def test_a_model_is_read_out_with_the_arithmetic_of_its_training(tmp_path, monke
     model = SimpleNamespace(
         frames=3, frame_size=(20, 30), long_tracks=None, parameters=torch.nn.Linear(1, 1).parameters
     )
-    model.calibrated = False
+    model.calibrated, model.restore_luma = False, lambda frames: None
     monkeypatch.setattr(model_tracker, "load_model", lambda *_: model)
     monkeypatch.setattr("everypoint.motion.files.load_model", lambda *_: model)
     monkeypatch.setattr("everypoint.motion.windows.with_depth", lambda tracks, _: tracks)

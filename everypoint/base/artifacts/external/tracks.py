@@ -89,8 +89,8 @@ def tracks_in(arrays: Arrays, source: str, *, truth: bool = False) -> ExternalTr
     found = names.find(arrays, names.ANY_VISIBILITY, truth=truth)
     visibility = read_visibility(source, arrays, found, xy.shape[:2]) if found else None
     unused = _possible_visibilities(arrays, xy, used=(name, *(visibility.arrays if visibility else ())))
-    if unused and visibility is None:
-        why = f"{shown(some(unused, 3))} could be it, but that name does not tell whether true means visible"
+    if (unclear := unused or ([] if truth else list(masks))) and visibility is None:
+        why = f"{shown(some(unclear, 3))} could be it, but that name does not tell whether true means visible"
         cure = "rename it to visibility or occluded, or remove it"
         raise InputError(f"{source} has no known array for the visibility", why, cure)
     if unused and visibility and not is_own_file(arrays):
