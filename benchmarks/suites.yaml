@@ -120,27 +120,13 @@ scripts:
   long-replay: {command: accuracy/long_videos.py replay, trackers: [quick], by_name: true}
   long-cores: {command: accuracy/long_videos.py cores, trackers: [quick], timing: true, by_name: true}
   labels: {command: accuracy/labels.py --methods draft, trackers: [draft], by_name: true}
-  measures: {command: accuracy/measures.py, trackers: [quick], by_name: true}
   cameras: {command: accuracy/geometry.py paths --colmap, by_name: true}
   camera-variants: {command: accuracy/geometry_sweep.py cameras --seed 2, by_name: true}
   objects: {command: accuracy/objects.py mask, by_name: true}
-  mattes: {command: accuracy/mattes.py, by_name: true}
-  viewer: {command: speed/answers.py, trackers: [draft, quick], timing: true, by_name: true}
-  live-delay: {command: speed/live_delay.py, trackers: [live], timing: true, by_name: true}
-  live-memory: {command: speed/live_memory.py --working-side 48, trackers: [live], by_name: true}
   streaming: {command: speed/streaming.py 18000 --preset draft --only track, trackers: [draft], by_name: true}
-  cluster:
-    command: >-
-      speed/cluster.py benchmarks/out/cluster draft=100 chain=100 omnimotion=4 cadex=4 pips2=16 cotracker=16
-      alltracker=16
-    timing: true
-    by_name: true
   planning: {command: speed/scale.py 1000 10000, timing: true, by_name: true}
   shards-planning: {command: speed/shards.py plan 1000 100000, timing: true, by_name: true}
-  shards-reading: {command: speed/shards.py read 100000, timing: true, by_name: true}
   shards-job: {command: speed/shards.py job 30, timing: true, by_name: true}
-  ranges: {command: speed/ranges.py seek, timing: true, by_name: true}
-  steps: {command: speed/step.py, timing: true, by_name: true}
 
 # The clips of `make accuracy`. Without the built data, only the rendered scenes remain.
 gate:

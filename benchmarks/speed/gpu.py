@@ -1,7 +1,7 @@
 """What an NVIDIA GPU gains: its tests, optimiser steps against the CPU's, and time and accuracy of the presets.
 
     python benchmarks/speed/gpu.py                                            # needs a checkout, `make venv` and a GPU
-    python benchmarks/speed/gpu.py --parts presets --methods best cadex-nomatch
+    python benchmarks/speed/gpu.py --parts presets --methods quick cadex-nomatch
     python benchmarks/speed/gpu.py --device cpu --tiny                        # a dry run in a minute or two; no figures
 
 The result is one Markdown table, printed at the end and written to ``benchmarks/out/gpu/table.md`` after every
@@ -125,7 +125,7 @@ def main() -> None:
     """The command line."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--parts", nargs="+", choices=PARTS, default=PARTS)
-    parser.add_argument("--methods", nargs="+", metavar="PRESET", help="default: quick, best and motion-model")
+    parser.add_argument("--methods", nargs="+", metavar="PRESET", help="default: quick and motion-model")
     parser.add_argument("--device", choices=["cuda", "cpu"], default="cuda")
     parser.add_argument("--tiny", action="store_true", help="the least of every part, to try the program itself")
     arguments = parser.parse_args()

@@ -1,7 +1,6 @@
-"""What shards cost: planning, the start of a job, reading one clip, and a job beside a loop in Python.
+"""What shards cost: planning, the start of a job, and a job beside a loop in Python.
 
     python benchmarks/speed/shards.py plan 1000 100000    dry runs of so many clips, and the start of one cluster job
-    python benchmarks/speed/shards.py read 100000         clips at random from a data set with copied tracks
     python benchmarks/speed/shards.py job 200             one shard of so many clips beside `everypoint.track` in a loop
 
 Seconds are processor time, with that of all child processes.
@@ -10,7 +9,6 @@ Seconds are processor time, with that of all child processes.
 from __future__ import annotations
 
 import argparse
-import itertools
 import os
 import sys
 import tempfile
@@ -23,20 +21,14 @@ import numpy as np
 import psutil
 import yaml
 
-import everypoint
 from benchmarks.common.runs import ROOT, markdown, provenance
-from everypoint.base.artifacts.stored_tracks import Tracks
 from everypoint.data.scenes.presets import preset
 from everypoint.data.scenes.render import render
 from everypoint.data.video.writing.encode import write_mp4
-from everypoint.pipeline.dataset.clip_tables import write_table
-from everypoint.pipeline.dataset.layout import DONE, Layout
-from everypoint.pipeline.dataset.track_files import CLIPS_PER_FILE, write_tracks
 from everypoint.pipeline.plan.shards.estimate import Estimator
 from everypoint.pipeline.plan.shards.orders import Order
 from everypoint.pipeline.plan.shards.planner import plan_shards
 from everypoint.pipeline.plan.shards.workflow import RUN, plan_without_videos
-from everypoint.pipeline.shards.tracking import columns_of
 
 SIZE, PER_FOLDER = 200, 1000
 SNAKEMAKE = [sys.executable, "-m", "snakemake", "--snakefile", str(ROOT / "Snakefile"), "--configfile", "my.yaml"]
@@ -117,29 +109,6 @@ def planning(folder: Path, count: int, method: str) -> dict[str, str]:
     }
 
 
-def reading(folder: Path, count: int, method: str) -> dict[str, str]:
-    """Clips of 100 frames and 576 points. All shards are hard links to one, so they are in the system's cache."""
-    random, layout = np.random.default_rng(0), Layout(folder, method)
-    xy, values = (random.random(shape, np.float32) for shape in ((100, 576, 2), (100, 576)))
-    ids, meta = np.array([f"grid-{number}" for number in range(576)]), {"start": 0, "stride": 1}
-    tracks = Tracks(xy, values > 0.1, values, np.column_stack([np.zeros(576), xy[0]]), ids, (480, 854), 25.0, meta)
-    row = columns_of(tracks) | {"status": DONE, "source": "", "content": "", "options": "", "version": ""}
-    rows = [row | {"name": f"{number:06d}", "part": number // CLIPS_PER_FILE} for number in range(SIZE)]
-    for part, own in itertools.groupby(rows, lambda row: row["part"]):
-        write_tracks(layout.tracks(0, part), ((row, tracks) for row in own))
-    for shard in range(count // SIZE):
-        write_table(layout.table(shard), (row | {"shard": shard} for row in rows))
-        for part in range(SIZE // CLIPS_PER_FILE if shard else 0):
-            os.link(layout.tracks(0, part), layout.tracks(shard, part))
-    open_dataset, started = everypoint.open_dataset, time.process_time()
-    dataset, times = open_dataset(folder), [time.process_time()]
-    for number in random.integers(len(dataset), size=500):
-        assert dataset[number].xy.shape == xy.shape
-        times.append(time.process_time())
-    median, slow = np.percentile(1000 * np.diff(times), [50, 95])
-    return {"open s": f"{times[0] - started:.1f}", "one clip ms": f"{median:.1f}", "95th percentile": f"{slow:.1f}"}
-
-
 def one_job(folder: Path, count: int, method: str) -> dict[str, str]:
     """The script of one job, without Snakemake, and its memory in the second and the last fifth of its time."""
     make_clips(folder, count, keys := {"methods": [method], "shards": {"size": count}})
@@ -159,7 +128,7 @@ def one_job(folder: Path, count: int, method: str) -> dict[str, str]:
 
 def main() -> None:
     """Print the table."""
-    kinds = {"plan": planning, "read": reading, "job": one_job}
+    kinds = {"plan": planning, "job": one_job}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("kind", choices=kinds)
     parser.add_argument("clips", type=int, nargs="+")
