@@ -177,7 +177,7 @@ def open_clip(
         checkpoint: a model of everypoint, OmniMotion or OmniTrackFast, which tracks instead of the preset.
         published: options of the latter two, such as ``{"near": -0.5, "far": 0.5}``; see docs/published.md.
         reuse: keep what was computed of a long video for further calls, as far as memory is free.
-        options: changes to the preset, such as ``{"patches": False}``; see docs/config.md.
+        options: changes to the preset, such as ``{"semantic": None}``; see docs/config.md.
         objects: of :func:`segment`, for the fit of a preset with a model.
         frames: which frames are used and at what size, as in the section ``frames`` of docs/config.md: ``start``,
             ``stride``, ``max_frames``, ``max_side`` and so on.

@@ -78,8 +78,8 @@ class Scaling(NamedTuple):
     @classmethod
     def between(cls, from_size: tuple[int, int], to_size: tuple[int, int]) -> Scaling:
         """That of :func:`scale_index`."""
-        factor = np.divide(to_size, from_size)[::-1].astype(np.float32)
-        return cls(factor, (factor - 1) / 2)
+        origin, unit = scale_index(np.array([[0.0, 0.0], [1.0, 1.0]]), from_size, to_size)
+        return cls((unit - origin).astype(np.float32), origin.astype(np.float32))
 
     @property
     def inverse(self) -> Scaling:

@@ -37,7 +37,7 @@ class Example(NamedTuple):
     own: np.ndarray  # int [N], the frames of the queries
     truth: np.ndarray  # [T, N, 2]
     visible: np.ndarray  # bool [T, N]
-    times: np.ndarray  # int [T], of these frames in the video
+    times: np.ndarray  # int [T], of these frames in their step
     size: np.ndarray  # (H, W) in px, at which they were tracked
     is_model_labelled: np.ndarray  # then occluded points have no position
 
@@ -116,7 +116,7 @@ def listed(file: Path) -> list[Listed]:
 
 def store_on_keys(stem: Path, case: Case, size: tuple[int, int], proposal: Proposal, rater: Rater) -> None:
     """Store the example of the key frames. The name of ``stem`` begins with that of the video, tracked at ``size``."""
-    times, cues = proposal.extension.times, rater.key_cues(proposal)
+    times, cues = proposal.extension.times, rater.key_cues(proposal.points, proposal.on_keys)
     case = Case(case.frames, proposal.key_queries, case.xy[times], case.visible[times])
     _store(f"{stem}.{ON_KEYS}", case, times, size, proposal.on_keys, proposal.key_xy, cues)
 
@@ -126,7 +126,7 @@ def store_disputed(stem: Path, case: Case, size: tuple[int, int], proposal: Prop
     if len(rows := np.flatnonzero(proposal.is_disputed.any(0))):
         case = Case(case.frames, case.queries[rows], case.xy[:, rows], case.visible[:, rows])
         disputed = proposal.columns(rows)
-        cues = rater.cues_in_all_frames(disputed, rater.key_cues(disputed))
+        cues = rater.cues_in_all_frames(disputed, rater.key_cues(disputed.points, disputed.on_keys))
         candidates = [*disputed.on_keys, *disputed.rivals]
         _store(f"{stem}.{DISPUTED}", case, np.arange(len(case.xy)), size, candidates, disputed.xy, cues)
 

@@ -12,6 +12,7 @@ from training.live.augment import Video
 from training.sources import Cutout
 
 MAX_TILT = 0.6  # by which the depth of a wall changes from the canvas's middle to its corner
+LASTING_PERIOD_FRAMES = 25  # within which a puppet of a long video changes its appearance
 
 
 def puppets(chance: Chance, cutouts: Sequence[Cutout]) -> Video:
@@ -60,6 +61,18 @@ def morphing(chance: Chance, cutouts: Sequence[Cutout]) -> Video:
     count = chance.random.integers(3)
     front = [part for _ in range(count) for part in puppet(chance, cutouts, 1, chance.between(40, 200))]
     return composed(chance, back, front)
+
+
+def lasting(chance: Chance, cutouts: Sequence[Cutout]) -> Video:
+    """Large puppets that stay in view for long, while they turn, bend, change their pattern and their light."""
+    unrest, front = chance.between(0.1, 0.6), []
+    for _ in range(chance.random.integers(2, 5)):
+        for part in puppet(chance, cutouts, chance.between(1, 1.8), chance.between(120, 330)):
+            part.turn = 0.9 * chance.noise(LASTING_PERIOD_FRAMES)
+            part.becomes = chance.picture(*part.sides, "wall"), 0.5 * chance.noise(LASTING_PERIOD_FRAMES)
+            part.crease(chance, chance.between(0.05, 0.3))
+            front.append(part)
+    return composed(chance, wall(chance, panning(chance, unrest), unrest), front)
 
 
 def before(video: Video, chance: Chance, cutouts: Sequence[Cutout]) -> Video:

@@ -11,6 +11,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
+from everypoint.trackers.quick.step_tracker import FIRST_RATED
 from everypoint.trackers.selection.decision import blended, of_chosen
 from everypoint.trackers.selection.network import CHANNELS, THRESHOLDS, Ratings, SelectionNetwork
 from training.example_files import Example
@@ -27,13 +28,15 @@ OPTIONAL_CUES = {
     "support": ("support ",),
     "exact": ("track: exact", "track: held"),
 }
-# Sets of few candidates, with the groups of cues that they lack: those of a model, its long tracks and the geometry.
+# Sets of few candidates, with the groups of cues that they lack: those of a model, its long tracks, the geometry,
+# and the first rating of quick.
 SMALL_SETS = (
     (("track", "template", "neighbours", "rest", "rigid"), ("flows", "support")),
-    (("track", "chained", "neighbours", "rest", "outline", "direct"), ("support", "exact")),
+    (("track", "neighbours", "rest"), ("support", "exact")),
     (("track", "camera", "rest"), ("flows", "features", "support", "exact")),
+    (FIRST_RATED, ()),
 )
-SMALL_SET_SHARES = (0.06, 0.03, 0.03)  # of the batches
+SMALL_SET_SHARES = (0.06, 0.03, 0.03, 0.1)  # of the batches
 # Cues whose level differs between renderings and real videos. Each point's are shifted at random by about this much.
 SHIFTED_CUES = ("fine ", "coarse ", "outline ", "like ", "stands out", "flow", "misfit", "deviation")
 CUE_SHIFT = 0.16

@@ -23,14 +23,14 @@ from training.model_calibration import Fitted
 from training.videos import Case
 
 USES = {
-    "puppets": Use(7, 5, 1, held_out=1),
-    "crowd": Use(3, 5, 1, held_out=1),
-    "large": Use(3, 5, 1),
-    "footage": Use(6, 4, 1, held_out=1),
-    "workshop": Use(3, 4, 1),
-    "table": Use(2, 4, 1),
-    "scene": Use(2, 3, 1),
-    "things": Use(3, 2, 4),
+    "puppets": Use(5, 8, 1, held_out=1),
+    "crowd": Use(2, 8, 2, held_out=1),
+    "large": Use(2, 7, 1),
+    "footage": Use(3, 8, 2, held_out=1),
+    "workshop": Use(2, 6, 1),
+    "table": Use(1, 6, 1),
+    "scene": Use(1, 4, 1),
+    "things": Use(2, 3, 5),
 }
 FIRST_SEED = 501  # beyond those of quick's examples
 PRESETS = ("motion-model", "cadex-fast", "motion-model")  # by turns; only motion-model is refined

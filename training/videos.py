@@ -95,6 +95,11 @@ def _long(_: int, random: Random) -> Video:
     return _spoiled(puppets.roaming(_chance(random, random.integers(120, 200), (240, 320)), sources.cutouts()), random)
 
 
+def _lasting(_: int, random: Random) -> Video:
+    """It has enough key frames to be tracked in several steps."""
+    return _spoiled(puppets.lasting(_chance(random, random.integers(260, 360), (240, 320)), sources.cutouts()), random)
+
+
 def _morphing(_: int, random: Random) -> Video:
     return _spoiled(puppets.morphing(_chance(random, random.integers(40, 110), (192, 256)), sources.cutouts()), random)
 
@@ -144,7 +149,20 @@ def _still(random: Random, points: int, size: tuple[int, int] = THINGS_SIZES[1])
 def _balls(seed: int, random: Random) -> Video:
     """Six flying things among people. Four change their appearance, and half of the cameras pan."""
     chance = _chance(random, small_things.FRAMES, LARGE)
-    pan = puppets.panning(chance, chance.between(0.1, 0.9) * (seed % 2))
+    return _balls_under(chance, puppets.panning(chance, chance.between(0.1, 0.9) * (seed % 2)))
+
+
+def _panned_balls(_: int, random: Random) -> Video:
+    """The same under a camera that swings along the court, as one that follows the game does."""
+    chance = _chance(random, small_things.FRAMES, LARGE)
+    speed = chance.between(4, 20) * random.choice([-1, 1]) * (1 + 0.5 * chance.noise(6))
+    pan = np.cumsum(speed)[:, None] * (1, random.normal(0, 0.15)) + puppets.panning(chance, 0.1)
+    return _balls_under(chance, pan - pan.mean(0))
+
+
+def _balls_under(chance: Chance, pan: np.ndarray) -> Video:
+    """Six flying things among people, before a background that moves by the offsets ``pan`` [T, 2]."""
+    random = chance.random
     video = puppets.crowd(chance, sources.cutouts(), pan, (45, 170))
     things = [thing for _ in range(6) for thing in small_things.flying(video, random)]
     things[:4] = [small_things.changing(thing, random) for thing in things[:4]]
@@ -206,6 +224,7 @@ KINDS: dict[str, Callable[[int, Random], Video]] = {
     "large": _large,
     "crowd": _crowd,
     "long": _long,
+    "lasting": _lasting,
     "morphing": _morphing,
     "footage": _footage,
     "mounted": _mounted,
@@ -217,6 +236,7 @@ KINDS: dict[str, Callable[[int, Random], Video]] = {
     "still": lambda _, random: _still(random, QUERIES),
     "things": _things,
     "balls": _balls,
+    "panned-balls": _panned_balls,
     "identical": _identical,
     "crossing": _crossing,
     "twins": _twins,

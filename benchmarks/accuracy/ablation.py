@@ -30,15 +30,13 @@ from benchmarks.common.davis import WHOLE_CLIPS
 from benchmarks.common.runs import add_overrides, markdown, options_of, provenance, read_overrides
 from benchmarks.workflow.suites import Suite, catalogue
 from everypoint.base.track_arrays import TrackArrays, TracksWithError
-from everypoint.trackers.chaining.boundary import Alternatives
 from everypoint.trackers.quick.proposal import Proposal
 from everypoint.trackers.rigid.following import Matches
 from everypoint.trackers.selection.candidates import Candidate
 
 GRID = 32
-NO_ALTERNATIVES = Alternatives(np.zeros(0, int), np.zeros((0, 2), np.float32), np.zeros(0, np.float32))
 QUICK = "everypoint.trackers.quick"
-REFINEMENT, SOURCES = f"{QUICK}.refinement.steps", f"{QUICK}.sources"
+SOURCES = f"{QUICK}.sources"
 # For some suites: the title of their column, its score, and its clips by default.
 COLUMNS = {
     "whole": ("AJ, whole clips", "aj", WHOLE_CLIPS),
@@ -48,14 +46,9 @@ COLUMNS = {
 OPTIONS: dict[str, Any] = {}  # of quick, from the command line
 
 
-def unchanged(found: TrackArrays, *_: Any) -> TrackArrays:
-    """Replaces a step that takes tracks and returns better ones."""
-    return found
-
-
-def unfollowed(live: Any, _: np.ndarray, track: Candidate, *__: Any) -> Candidate:
-    """Replaces a pass of the live tracker by one that has followed no point."""
-    return Candidate(live.kind, track.xy)
+def unfollowed(_: Any, __: Any, given: Candidate, ___: np.ndarray) -> Candidate:
+    """Replaces a pass of the live tracker by one that follows no point."""
+    return given
 
 
 def unmatched(_: np.ndarray, queries: np.ndarray, tracks: np.ndarray, *__: np.ndarray) -> tuple[Matches, np.ndarray]:
@@ -72,23 +65,11 @@ def unselected(_: Any, proposal: Proposal) -> TracksWithError:
 
 # In the tracker's order: the function that carries out each step, and a replacement that changes nothing.
 STEPS: dict[str, tuple[str, Callable[..., Any]]] = {
-    "competing flows at boundaries": ("everypoint.trackers.chaining.evidence.alternatives", lambda *_: NO_ALTERNATIVES),
-    "drift check": ("everypoint.trackers.chaining.intervals.drifted", lambda _, __, xy, *___: np.zeros(len(xy), bool)),
-    "mismatch check": (
-        "everypoint.trackers.chaining.intervals.mismatched",
-        lambda _, point, *__: np.zeros(len(point), bool),
-    ),
-    "search by support points": (f"{REFINEMENT}._Around.with_support_points", lambda _, found: found),
-    "search by local correlation": (f"{REFINEMENT}.redetect_by_matching", unchanged),
-    "least-squares adjustment": (f"{REFINEMENT}.adjust", unchanged),
-    "textureless surfaces": (f"{REFINEMENT}.steady", unchanged),
-    "squeeze check": (f"{REFINEMENT}.dragged_by_occluder", lambda found, *_: np.zeros_like(found.visible)),
-    "search in whole frames": (f"{SOURCES}.live_pass.revisit", lambda *_: None),
     "placing by templates": (
-        f"{SOURCES}.corrected.templates.placed",
+        f"{SOURCES}.flows.templates.placed",
         lambda _, found, *__: (found, np.zeros_like(found.visible)),
     ),
-    "passes of live": (f"{SOURCES}.live_pass.LivePass.candidate", unfollowed),
+    "the pass of live": (f"{SOURCES}.live_pass.LivePass.candidate", unfollowed),
     "rigid templates": (f"{SOURCES}.rigid.rigid_matches", unmatched),
     "small moving things": (f"{SOURCES}.moving.Flights.things_at", lambda *_: {}),
     "DINOv2's matches": (f"{SOURCES}.semantic.SemanticSource.propose", lambda *_: None),
@@ -98,8 +79,8 @@ STEPS: dict[str, tuple[str, Callable[..., Any]]] = {
 INPUTS = {
     "flows": "everypoint.correspondences.flow.live.LiveFlows.prepare",
     "ResNet": "everypoint.correspondences.features.base.FeatureBackend.features",
-    "support points": "everypoint.trackers.quick.flow_chains.track_support_points",
-    "template alignment": f"{SOURCES}.corrected.templates.align_templates",
+    "support points": "everypoint.trackers.quick.video.track_support_points",
+    "template alignment": f"{SOURCES}.flows.templates.continue_templates",
     "paths of moving things": f"{SOURCES}.moving.Flights.follow",
 }
 

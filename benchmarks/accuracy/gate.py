@@ -1,7 +1,7 @@
 """What a change does to the tracks: this checkout beside an earlier commit, each on one core. ``make accuracy``.
 
     python benchmarks/accuracy/gate.py [COMMIT]
-    python benchmarks/accuracy/gate.py HEAD --overrides '{quick: {patches: false}}'    # only this checkout gets them
+    python benchmarks/accuracy/gate.py HEAD --overrides '{quick: {focus: false}}'    # only this checkout gets them
     python benchmarks/accuracy/gate.py --mirrored    # this checkout on mirrored clips, which must pass
     python benchmarks/accuracy/gate.py --noise       # the table from which the tolerances come
 

@@ -91,7 +91,7 @@ def add_overrides(parser: argparse.ArgumentParser) -> None:
         nargs="*",
         default=[],
         metavar="YAML",
-        help="as overrides: in the configuration, such as '{all: {semantic: null}, quick: {patches: false}}'; "
+        help="as overrides: in the configuration, such as '{all: {semantic: null}, quick: {focus: false}}'; "
         "files or text, later ones on top of earlier ones",
     )
 

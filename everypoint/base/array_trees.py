@@ -47,3 +47,21 @@ def overwrite(tree: Tree, other: Tree, where: np.ndarray) -> None:
     """Replace the rows ``where``, bool [N], by the same rows of another tree."""
     for mine, theirs in zip(arrays_in(tree), arrays_in(other), strict=True):
         mine[where] = theirs[where]
+
+
+def put(tree: Tree, rows: np.ndarray, part: Tree) -> None:
+    """Replace some rows by those of a ``part``; the inverse of :func:`take`."""
+    for whole, values in zip(arrays_in(tree), arrays_in(part), strict=True):
+        whole[rows] = values
+
+
+def by_frame(times: np.ndarray, make: Callable[[int, np.ndarray], Tree]) -> Tree:
+    """The rows of points in the frames ``times`` [N]. ``make`` gets each of these frames once, in rising order.
+
+    It also gets the numbers of that frame's points, and returns their rows.
+
+    >>> by_frame(np.array([7, 2, 7]), lambda t, rows: 10 * t + rows)
+    array([70, 21, 72])
+    """
+    parts = [make(int(t), np.flatnonzero(times == t)) for t in np.unique(times)]
+    return take(concatenated(*parts), times.argsort(kind="stable").argsort())

@@ -21,7 +21,6 @@ from everypoint.config.published import PublishedOptions
 from everypoint.config.tracking.draft import DraftOptions
 from everypoint.config.tracking.long_tracks import MOST_FRAMES, LongTrackOptions
 from everypoint.config.tracking.semantic import MIN_SIDE_PX, SMALL_FRAME_PX, SemanticOptions
-from everypoint.config.tracking.walk import ReadoutOptions, WalkOptions
 from everypoint.config.trained.alltracker import AllTrackerOptions
 from everypoint.config.trained.pips import PipsOptions
 from everypoint.config.trained.plugin import PluginOptions
@@ -162,17 +161,17 @@ class ChainPreset(FlowPreset):
 
 
 class WalkPreset(FlowPreset):
-    """Multi-interval flow chaining: the best candidate in each frame, refined in both directions of time."""
+    """Flow chaining, template alignment and further sources propose positions, and trained networks select one."""
 
     tracker: Literal["walk"] = "walk"
-    implementation: ClassVar[str] = "everypoint.trackers.quick.quick_and_best"
+    implementation: ClassVar[str] = "everypoint.trackers.quick.step_tracker"
 
     features: Added[Features | None] = Field(
         None,
-        description="Appearance features, which check tracks and find lost points. Null: none.",
+        description="Appearance features, which check tracks and find lost points. Null: none, and no download.",
     )
     semantic: Added[SemanticOptions | None] = Field(
-        None, description="Search lost points with DINOv2. Needs `patches` and `features`. Null: do not."
+        None, description="Search lost points with DINOv2. Needs `features`. Null: do not."
     )
     semantic_everywhere: Added[bool] = Field(
         False,
@@ -182,29 +181,22 @@ class WalkPreset(FlowPreset):
     alltracker: AllTrackerOptions | None = Field(
         None, description="AllTracker, whose tracks are further candidates of the selection. Null: none."
     )
-    patches: bool = Field(
-        True,
-        description="With `features`: template alignment, the selection with its confidence and error, "
-        "and full-resolution refinement. False saves time with very many points.",
-    )
     focus: Added[bool] = Field(
         False,
         description="Track only the region in which the frames change if that is small, and in long videos skip the "
-        "steps in which template alignment alone is certain. Needs a cheap flow such as `dis`, and `features`.",
+        "steps in which template alignment alone is certain. Needs a cheap flow such as `dis`.",
     )
     every_frame: Added[bool] = Field(
         False, description="With `focus`: run all steps on every frame, instead of on key frames chosen by motion."
     )
-    walk: WalkOptions = WalkOptions()
-    readout: ReadoutOptions = ReadoutOptions()
 
     @model_validator(mode="after")
     def _has_neighbours(self) -> WalkPreset:
-        return _needs_neighbours(self, self.flow) if self.features else self
+        return _needs_neighbours(self, self.flow)
 
     @property
     def semantic_search(self) -> SemanticOptions | None:
-        return self.semantic if self.patches and self.features else None
+        return self.semantic if self.features else None
 
     def has_semantic_search(self, size: tuple[int, int]) -> bool:
         """Whether DINOv2 searches lost points in a video whose frames have the ``size`` (H, W)."""
@@ -214,7 +206,7 @@ class WalkPreset(FlowPreset):
     @property
     def focuses(self) -> bool:
         """Whether it may track within a region of the frames."""
-        return bool(self.live_flow and self.focus and self.features)
+        return bool(self.live_flow and self.focus)
 
     @property
     def uses_key_frames(self) -> bool:
@@ -227,7 +219,7 @@ class WalkPreset(FlowPreset):
 
     @property
     def uses_torch(self) -> bool:
-        return self.needs_device or self.features is not None
+        return True
 
     @property
     def grows(self) -> bool:

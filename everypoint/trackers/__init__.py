@@ -10,5 +10,5 @@ bundled                        lets newly trained weights stand in for the bundl
 blocks, corrections, dense, refill   what can be done with any tracker
 causal, exposure               the interface of trackers that follow a stream, and their guard against bad exposure
 
-Begin with ``clip``, which opens a preset's tracker for a video, and then ``quick/quick_and_best``.
+Begin with ``clip``, which opens a preset's tracker for a video, and then ``quick/step_tracker``.
 """

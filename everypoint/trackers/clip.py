@@ -26,12 +26,13 @@ from everypoint.data.video.views import enlarged, window
 from everypoint.errors import InputError, TrainingError
 from everypoint.geometry import queries_to_index, scale_index, tracks_to_original
 from everypoint.trackers.base import open_tracker
-from everypoint.trackers.blocks import in_blocks
 from everypoint.trackers.corrections import correct, pin, with_queries
 from everypoint.trackers.dense import dense_tracks, followed
 from everypoint.trackers.growing import GrowingPoints
 from everypoint.trackers.quick.preparation import FlowPreparation, Preparation
+from everypoint.trackers.quick.step_tracker import in_one_step
 from everypoint.trackers.quick.tracker import QuickTracker
+from everypoint.trackers.quick.video import CHAINING
 from everypoint.trackers.redetection.semantic.search import without_search
 from everypoint.trackers.shots import end_at_cuts
 from everypoint.trackers.track_inputs import TrackInputs
@@ -40,7 +41,6 @@ if TYPE_CHECKING:
     import torch
 
 DENSE = 256  # frames through which every pixel can be tracked: their flows fit in memory
-FEW = 8  # points that may need neither all frames nor support points
 
 
 class ClipTracker:
@@ -116,7 +116,7 @@ class ClipTracker:
         ``everypoint.base.host.progress.listeners`` are told how far it is.
         """
         if isinstance(self.preset, WalkPreset):
-            self.preparation.at_once = self.preparation.in_advance = True
+            self.preparation.in_advance = True
         _ = self._follow
         if self.grows:
             self._quick.prepare()
@@ -159,7 +159,6 @@ class ClipTracker:
     @without_search()
     def within(self, queries: np.ndarray, frames: range) -> TracksWithError:
         """The tracks of queries [N, 3] in some frames around them. Both are index points of the working frames."""
-        self._expect_many_points()
         asked = queries.astype(np.float32)
         asked[:, 1:] = scale_index(asked[:, 1:], self.meta.size, self._size)
         if self._within and len(frames) < len(self.frames):
@@ -219,22 +218,16 @@ class ClipTracker:
         else:
             self.prepare()
             whole = self.preparation.whole
-            found = dense_tracks(whole.flows, whole.frames, frame, self.preset.walk, self._follow)
+            found = dense_tracks(whole.flows, whole.frames, frame, CHAINING, self._follow)
         places = self.to_original(found.places)
         return Dense.of(frame, self.meta.original_size, places - places[frame], found.visible, self.made)
 
     def _to_index(self, queries: np.ndarray, corrections: Corrections) -> tuple[np.ndarray, Corrections]:
-        """Both in index coordinates of the working frame. Many queries make the tracker prepare all at once."""
-        if len(queries) > FEW:
-            self._expect_many_points()
+        """Both in index coordinates of the working frame."""
         sizes = self.meta.original_size, self._size
         return queries_to_index(queries, *sizes), corrections._replace(
             places=queries_to_index(corrections.places, *sizes)
         )
-
-    def _expect_many_points(self) -> None:
-        if isinstance(self.preset, WalkPreset):
-            self.preparation.at_once = True
 
     @functools.cached_property
     def _images(self) -> np.ndarray:
@@ -272,7 +265,7 @@ class ClipTracker:
     def _open(self, frames: np.ndarray, first: int) -> Follow:
         """The tracker of the successive ``frames`` that begin with the number ``first``."""
         if isinstance(self.preset, WalkPreset):
-            return in_blocks(self.preparation.open(frames, first))
+            return in_one_step(self.preparation.open_step(frames, first), self.preparation.whole_frames)
         if isinstance(self.preset, FlowPreset):
             return FlowPreparation(self._inputs, self._size, self.preset, self.device).open(frames, first)
         reads_on_demand = self.preset.reads_on_demand or hasattr(self._inputs.model, "windows")

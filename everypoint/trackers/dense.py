@@ -24,9 +24,8 @@ from everypoint.base.track_arrays import Follow, TrackArrays
 from everypoint.config.tracking.walk import WalkOptions
 from everypoint.correspondences.flow.live import LiveFlows
 from everypoint.trackers.alignment.texture import PLAIN, POINT_WINDOW, grey_of, noise_of, texture
-from everypoint.trackers.chaining.drift import CONTRAST_SHARE, NOISE_LEVELS
+from everypoint.trackers.chaining.boundary import CONTRAST_SHARE, NOISE_LEVELS
 from everypoint.trackers.chaining.intervals import MAX_ERROR_PX, NEVER, consistent
-from everypoint.trackers.quick.refinement.plain import SUPPORT_WINDOW_PX
 
 CELL = 2  # px, side of a cell
 WINDOW = (5, 5)  # cells whose colours are compared together
@@ -36,6 +35,7 @@ NEAREST = 8  # points that can correct a pixel
 SAME_MOTION = 1.0  # px between the motions of a pixel and of a point at which the point's weight is a quarter ...
 STRETCH = 0.1  # ... and so much more per px between them
 LARGEST = 5.0  # px, corrections beyond which say that one of both has left its surface
+NARROW_WINDOW_PX = 11  # in which the texture of a cell itself is measured
 AROUND = (11, 11)  # cells that move together on plain surfaces
 STRONG, PLAIN_WEIGHT = 40.0, 0.1  # texture at which a cell counts half there, and how much one without any counts
 LEAST = 0.05  # weight that resists corrections where no point moves as the pixel does
@@ -173,7 +173,7 @@ def smooth(found: Field, image: np.ndarray, start: int) -> Field:
     noise, grid = noise_of(grey), found.visible.shape[:0:-1]
     wide, narrow = (
         cv2.resize(texture(grey, noise, window), grid, interpolation=cv2.INTER_AREA)
-        for window in (POINT_WINDOW, SUPPORT_WINDOW_PX)
+        for window in (POINT_WINDOW, NARROW_WINDOW_PX)
     )
     plain = (1 / (1 + (wide / PLAIN) ** 2))[..., None]
     if plain.max() < LEAST:

@@ -46,8 +46,7 @@ class Group:
         frames, first = self.wanted(within)[::direction], self._next[direction]
         if not frames or direction * (frames[-1] - first) < 0:
             return range(0)
-        number, last = self._tracker.steps.at([first, frames[-1]], direction)
-        return range(number, last + direction, direction)
+        return self._tracker.steps.between(first, frames[-1], direction)
 
     def next_frames(self, direction: int) -> range:
         """The frames that the next step of one sweep decides, in its direction."""

@@ -30,7 +30,6 @@ class TrackInputs:
     flows: FlowStore | LiveFlows | None = None
     features: np.ndarray | None = None  # float16 [T, h, w, C]
     model: Any = None  # the path of a file, or a motion model that is loaded
-    at_once: bool = True  # whether what only some points need is computed when the tracker opens
     originals: Originals | None = None  # reads the frames at the video's own size, if they were shrunk
     threads: int = 1
     original_size: tuple[int, int] | None = None  # (H, W)

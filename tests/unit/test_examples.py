@@ -35,9 +35,7 @@ MODULES += (names, paths)
 NOTEBOOK = json.loads((ROOT / "docs" / "tour.ipynb").read_text())
 CHEAP = {
     "features": None,
-    "flow": {"quality": "ultrafast"},
-    "walk": {"intervals": [1, 2], "boundary_radius": 0},
-    "readout": {"companions": {"every": 0}},
+    "flow": {"quality": "ultrafast", "gaps": [1, 2]},
 }
 
 

@@ -183,7 +183,7 @@ def test_an_entry_point_gives_the_arrays_of_the_workflow(entries, job, entry):
 
 FEW_PATCHES = {"semantic": {"cells": 100}}
 REFINED = {
-    "quick": FEW_PATCHES | {"flow": {"quality": "ultrafast"}, "readout": {"companions": {"points": 200}}},
+    "quick": FEW_PATCHES | {"flow": {"quality": "ultrafast"}},
     MODEL: small(MODEL, 10, features={"kind": "resnet"}, **FEW_PATCHES),
 }
 WALKER, LIMBS = walker(8, pan=3), [(0, *FOOT), (0, *HEAD), (0, *BESIDE_HEAD)]

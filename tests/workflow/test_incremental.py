@@ -46,7 +46,7 @@ CHANGES = [  # what tests/unit/pipeline/plan/test_reruns.py asks of the plan, as
         "motion-model",
     ),
     ({"overrides": {"motion-model": {"model": {"blocks": 3}}}}, ("optimize", "tracks", "evaluate"), "motion-model"),
-    ({"overrides": {"quick": {"readout": {"agreement": 2.0}}}}, ("tracks", "evaluate"), "quick"),
+    ({"overrides": {"quick": {"every_frame": True}}}, ("tracks", "evaluate"), "quick"),
 ]
 
 

@@ -43,7 +43,7 @@ OURS = (
         "pipeline.plan.partial",
         "pipeline.plan.snakefile",
     ),
-    *("data.points.reading", "applications.report.html", "trackers.clip", "trackers.quick.quick_and_best"),
+    *("data.points.reading", "applications.report.html", "trackers.clip", "trackers.quick.step_tracker"),
     *("applications.report.overlay", "correspondences.flow.agreement"),
 )
 

@@ -100,9 +100,6 @@ IN_GUIDES = [
     "sparse.plugin.options",
     "sparse.plugin.weights",
     "sparse.tracks",
-    "walk.boundary_radius",
-    "walk.refuse_leaps",
-    "walk.slip_fall",
 ]
 
 Option = tuple[type[BaseModel], str]  # a class of options, and one of its keys

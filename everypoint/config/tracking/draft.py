@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from pydantic import Field, PositiveInt
+from pydantic import Field
 
-from everypoint.config.base import Options, Runtime
+from everypoint.config.base import Options
 
 
 class DraftOptions(Options):
@@ -15,7 +15,4 @@ class DraftOptions(Options):
     similarity: Annotated[float, Field(gt=0, lt=1)] = Field(
         0.7,
         description="A point is visible where its correlation with the query's template reaches this.",
-    )
-    memory_mb: Runtime[PositiveInt] = Field(
-        256, description="Memory for frames with their smaller copies. One of 480x854 takes 1.7 MB."
     )

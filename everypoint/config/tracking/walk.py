@@ -44,36 +44,3 @@ class WalkOptions(Options):
     refuse_leaps: Added[bool] = Field(
         False, description="Reject a step over several frames if the frame-to-frame flows lead elsewhere."
     )
-
-
-class CompanionOptions(Options):
-    """Support points: tracks all over the video, whose motion predicts the position of an occluded point."""
-
-    every: Annotated[int, Field(ge=0)] = Field(
-        0, description="Support points start in every n-th frame. 0 disables them."
-    )
-    points: PositiveInt = Field(800, description="At most this many support points start per frame.")
-    span: PositiveInt = Field(
-        64, description="Each is tracked for at least this many frames before and after its start."
-    )
-    neighbours: Annotated[int, Field(ge=3)] = Field(8, description="Support points that predict a position.")
-    radius: PositiveFloat = Field(0.1, description="How far away they may be, as a share of the frame's longer side.")
-    similarity: float = Field(
-        0.3,
-        description="An occluded point is visible at the predicted position if its cosine there reaches this.",
-    )
-    doubt: float = Field(0.5, description="A visible point with a cosine below this is moved there ...")
-    margin: float = Field(0.1, description="... if that raises the cosine by this much.")
-
-
-class ReadoutOptions(Options):
-    """How tracks are refined by all flows between their frames."""
-
-    agreement: PositiveFloat = Field(3.0, description="Distance in pixels within which flows agree.")
-    recover_support: PositiveInt = Field(
-        2, description="Number of agreeing flows that make an occluded position visible."
-    )
-    recover_error: PositiveFloat = Field(
-        5.0, description="Largest forward-backward error in pixels of a flow that counts for this."
-    )
-    companions: CompanionOptions = CompanionOptions()

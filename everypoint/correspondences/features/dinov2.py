@@ -79,7 +79,7 @@ class Dinov2:
     def _block(self, x: Tensor, name: str) -> Tensor:
         heads = linear(self._norm(x, f"{name}.norm1").to(self._dtype), *self._layer(f"{name}.attn.qkv"))
         query, key, value = heads.unflatten(2, (3, -1, HEAD_CHANNELS)).permute(2, 0, 3, 1, 4)
-        attended = F.scaled_dot_product_attention(query, key, value).transpose(1, 2).flatten(2)
+        attended = _attention(query, key, value).transpose(1, 2).flatten(2)
         x = x.addcmul(linear(attended, *self._layer(f"{name}.attn.proj")), self._state[f"{name}.ls1.gamma"])
         hidden = linear_gelu(self._norm(x, f"{name}.norm2").to(self._dtype), *self._layer(f"{name}.mlp.fc1"))
         return x.addcmul(linear(hidden, *self._layer(f"{name}.mlp.fc2")), self._state[f"{name}.ls2.gamma"])
@@ -89,3 +89,11 @@ class Dinov2:
 
     def _layer(self, name: str) -> tuple[Tensor, Tensor]:
         return self._state[f"{name}.weight"], self._state[f"{name}.bias"]
+
+
+def _attention(query: Tensor, key: Tensor, value: Tensor) -> Tensor:
+    """Attention of tensors [1, heads, N, C]. In bfloat16 on a CPU, plain products beat the fused kernel."""
+    if query.device.type != "cpu" or query.dtype != torch.bfloat16:
+        return F.scaled_dot_product_attention(query, key, value)
+    heads = zip(query[0] * HEAD_CHANNELS**-0.5, key[0], value[0], strict=True)  # each stays in the processor's cache
+    return torch.stack([(q @ k.T).softmax(-1) @ v for q, k, v in heads])[None]

@@ -20,6 +20,7 @@ from everypoint.config.trackers import LivePreset
 from everypoint.config.tracking.draft import DraftOptions
 from everypoint.trackers import draft
 from everypoint.trackers.alignment.texture import surfaces_of
+from everypoint.trackers.draft.tracker import SMALL_CACHE_MB
 from everypoint.trackers.sweep.driver import Sweeps, SweepTracker
 from everypoint.trackers.track_inputs import TrackInputs
 
@@ -105,7 +106,8 @@ def search_in(inputs: TrackInputs) -> Callable[[np.ndarray], SweepSearch]:
     def trackers() -> list[SweepTracker]:
         from everypoint.trackers.live import tracker as live  # the models load it only for long videos
 
-        opened = draft.open_tracker(DraftOptions(memory_mb=32), inputs), live.open_tracker(LivePreset(), inputs)
+        templates = draft.open_tracker(DraftOptions(), inputs, cache_mb=SMALL_CACHE_MB)
+        opened = templates, live.open_tracker(LivePreset(), inputs)
         return [replace(tracker, batch=POINTS_PER_SWEEP) for tracker in opened]
 
     return lambda queries: SweepSearch(inputs.frames, queries, [tracker.start(queries) for tracker in trackers()])

@@ -17,8 +17,7 @@ from everypoint.motion.inputs.long_tracks.consensus import consensus
 from everypoint.motion.model import VideoModel
 from everypoint.trackers.alignment.full_resolution import at_full_resolution, in_batches
 from everypoint.trackers.alignment.templates import SAME_PX, align_templates, averaged
-from everypoint.trackers.chaining.boundary import contrast, difference, patches
-from everypoint.trackers.chaining.drift import NOISE_LEVELS
+from everypoint.trackers.chaining.boundary import NOISE_LEVELS, contrast, difference, patches
 from everypoint.trackers.track_inputs import TrackInputs
 
 NEIGHBOURS = 16  # long tracks that vote; they are corrected already, so few suffice

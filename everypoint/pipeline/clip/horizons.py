@@ -25,7 +25,7 @@ from everypoint.pipeline.clip.queries import Request
 from everypoint.trackers.chaining.evidence import Cut
 from everypoint.trackers.clip import ClipTracker
 from everypoint.trackers.corrections import with_queries
-from everypoint.trackers.quick.quick_and_best import FlowTracker
+from everypoint.trackers.quick.step_tracker import StepTracker, in_one_step
 from everypoint.trackers.quick.video import KeyVideo
 from everypoint.trackers.redetection.semantic.search import without_search
 from everypoint.trackers.shots import end_at_cuts
@@ -163,8 +163,9 @@ def _on_prepared(tracker: ClipTracker, queries: np.ndarray, frames: range) -> Tr
     inputs = whole.of_frames(whole.frames[part], frames.start)
     inputs = replace(inputs, flows=_FlowsWithin(whole.flows, frames), features=features, key_frames=None)
     video = KeyVideo.of(cast(WalkPreset, tracker.preset), inputs, tracker.device)
-    follow = FlowTracker(video, tracker.preparation.all_frames(inputs, frames)).track
-    return follow(queries - np.array([frames.start, 0, 0], np.float32))
+    every = tracker.preparation.all_frames(inputs, frames)
+    follow = in_one_step(StepTracker(video, every).track, every)
+    return TracksWithError.of(follow(queries - np.array([frames.start, 0, 0], np.float32)))
 
 
 class _FlowsWithin(Cut):

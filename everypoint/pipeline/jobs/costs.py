@@ -25,6 +25,10 @@ from everypoint.config.cost import (
     START_TORCH,
     STEP_FRAMES,
     STEP_MB,
+    SUPPORT_EVERY_FRAMES,
+    SUPPORT_POINTS,
+    SUPPORT_SPAN_FRAMES,
+    SWEPT_POINT_MB,
     SWEPT_POINTS_AT_ONCE,
     TORCH_MB,
     Cost,
@@ -310,7 +314,7 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
         one = _tracking(size._replace(frames=STEP_FRAMES), preset, swept)
         steps = 3 * one.megabytes - 2 * TORCH_MB  # the step before is still open while the next one is read ahead
         frames = min(2 * STEP_MB, 3 * size.frames * size.megapixels)  # a slow video has more than its key frames
-        whole = steps + frames + 0.23 * swept + 60e-6 * size.frames * points  # with the points' state and tracks
+        whole = steps + frames + SWEPT_POINT_MB * swept + 60e-6 * size.frames * points  # with their state and tracks
         return one.repeated(parts * math.ceil(max(1, points) / swept))._replace(megabytes=whole)
     if isinstance(preset, WalkPreset) and preset.alltracker is not None:
         walk = _tracking(size, preset.model_copy(update={"alltracker": None}), points)
@@ -335,17 +339,17 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
 
 
 def _quick(size: Size, preset: WalkPreset, points: int) -> Cost:
-    """One temporal window of the tracker ``walk``."""
+    """One step of the tracker ``walk``."""
     video, carried = 4 * size.frames * size.megapixels, size.frames * points
     flows, memory = _live_flows(size, preset)
-    walk, held = _walk(size, preset, points)
-    if preset.features is None:
-        return Cost(flows, PLAIN_MB + video + held + memory, START, walk, host=flows)
-    seconds, host = 2 * preset.features.cost(size).seconds, flows
-    memory += TORCH_MB + video + held + 2 * preset.features.disk(size) / 1e6
-    if preset.patches:
-        host, memory = host + 1e-3 * carried, memory + (0.09 + 0.003 * size.frames) * min(points, 1600)
-    return Cost(seconds + host, memory, START_TORCH, walk, host=host)
+    support = SUPPORT_POINTS * math.ceil(size.frames / SUPPORT_EVERY_FRAMES) * min(size.frames, 3 * SUPPORT_SPAN_FRAMES)
+    memory += TORCH_MB + 200 + video + 13 * support / 2**20 + 200e-6 * size.frames * min(points, POINTS_AT_ONCE)
+    memory += (0.09 + 0.003 * size.frames) * min(points, 1600)
+    seconds = host = flows + 1e-3 * carried
+    if preset.features is not None:
+        seconds += 2 * preset.features.cost(size).seconds
+        memory += 2 * preset.features.disk(size) / 1e6
+    return Cost(seconds, memory, START_TORCH, 1e-4 * carried + 1.5e-5 * support, host=host)
 
 
 def live_pairs(size: Size, preset: Preset) -> int:
@@ -360,18 +364,6 @@ def _live_flows(size: Size, preset: Preset) -> tuple[float, float]:
     seconds, megabytes = preset.live_flow.cost_in_memory(size)
     again = (SWEEPS - 1) * max(0.0, 1 - HELD_MB / megabytes)
     return seconds * (1 + again), min(megabytes, HELD_MB)
-
-
-def _walk(size: Size, preset: WalkPreset, points: int) -> tuple[float, float]:
-    """Core seconds and MB of the walk, the recovery and the adjustment, with companions if there are any."""
-    options = preset.readout.companions
-    seconds = 1e-4 * size.frames * points
-    megabytes = 50 + 200e-6 * size.frames * min(points, POINTS_AT_ONCE)
-    if not options.every:
-        return seconds, megabytes
-    companions = options.points * math.ceil(size.frames / options.every)
-    steps = companions * min(size.frames, 3 * options.span)
-    return seconds + 1.5e-5 * steps, megabytes + 150 + 13 * steps / 2**20
 
 
 def reads_windows(preset: Preset) -> bool:

@@ -20,7 +20,7 @@ from everypoint.pipeline.jobs.device import prepare
 from everypoint.pipeline.stages.framework.declaration import ENTRY, JOB_OPTIONS, SEED, Frames, Stage, Step
 from everypoint.pipeline.stages.framework.video import job_footage
 
-VERSION = 37
+VERSION = 38
 
 
 def run(

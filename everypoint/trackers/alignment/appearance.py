@@ -2,18 +2,15 @@
 
 from __future__ import annotations
 
-import copy
-from collections.abc import Iterator
 from typing import NamedTuple
 
 import numpy as np
 
 from everypoint.base.numerics.lookups import features_at, per_point, readable
-from everypoint.base.track_arrays import TrackArrays, batches
+from everypoint.base.track_arrays import batches
 from everypoint.config.tracking.walk import WalkOptions
 
-SURE_COSINE = 0.4  # similarity with its query at which a point is surely itself
-ALIKE_COSINE = 0.6  # ... at which no step before it can have led to another surface
+ALIKE_COSINE = 0.6  # with its query, at which no step before a point can have led it to another surface
 POINTS_AT_ONCE = 2048  # points whose features are read at once: more would leave the processor's cache
 SEARCHED_AT_ONCE = 128  # likewise, for points that are compared with every cell of a frame
 
@@ -57,14 +54,6 @@ class FeatureVolume:
         features_at(readable(self._features.view(np.uint16)), self._cells / self._size, t, xy, found)
         return found
 
-    def around(self, t: int, xy: np.ndarray, radius: float) -> np.ndarray:
-        """Features float32 [n, K, C] of the cells of frame t in a square ``radius`` px around index points [n, 2]."""
-        across, down = np.ceil(radius * self._cells / self._size).astype(int)
-        offsets = np.stack(np.meshgrid(np.arange(-across, across + 1), np.arange(-down, down + 1)), -1).reshape(-1, 2)
-        middle = np.floor((xy + 0.5) * self._cells / self._size).astype(int)
-        x, y = np.clip(middle[:, None] + offsets, 0, self._cells - 1).transpose(2, 0, 1)  # [n, K]
-        return self.cells(t)[y, x].astype(np.float32)
-
     def cells(self, t: int) -> np.ndarray:
         """The features float16 [h, w, C] of frame t."""
         return self._features[t + self._first]
@@ -96,22 +85,12 @@ class Appearance:
     Args:
         features: of the frames, or None.
         queries: [N, 3] (t, x, y index).
+        own: their unit features [N, C], if these are known from other frames.
     """
 
-    def __init__(self, features: FeatureVolume | None, queries: np.ndarray) -> None:
+    def __init__(self, features: FeatureVolume | None, queries: np.ndarray, own: np.ndarray | None = None) -> None:
         self._features = features
-        self.own = self.at(queries[:, 0].astype(int), queries[:, 1:])  # [N, C]
-
-    def with_features(self, own: np.ndarray) -> Appearance:
-        """Compares points with other unit features [n, C] in place of those of the queries."""
-        other = copy.copy(self)
-        other.own = own
-        return other
-
-    @property
-    def knows(self) -> bool:
-        """Whether there are features to compare."""
-        return self._features is not None
+        self.own = self.at(queries[:, 0].astype(int), queries[:, 1:]) if own is None else own
 
     def similarity(self, rows: np.ndarray, xy: np.ndarray, t: int | np.ndarray) -> np.ndarray:
         """Cosine similarity [n] of index points ``xy`` [n, 2] in frame t with the queries ``rows`` [n]; 1 without."""
@@ -119,52 +98,12 @@ class Appearance:
             return np.ones(len(xy), np.float32)
         return np.vecdot(self.own[rows], self.at(t, xy))
 
-    def best_around(self, rows: np.ndarray, xy: np.ndarray, t: int, radius: float) -> np.ndarray:
-        """Largest similarity [n] with the queries ``rows`` [n] of any cell within ``radius`` px of index points [n, 2].
-
-        The region is a square. Without features it is 1.
-        """
-        if self._features is None:
-            return np.ones(len(xy), np.float32)
-        return np.einsum("nkc,nc->nk", self._features.around(t, xy, radius), self.own[rows]).max(1)
-
-    def typical(self, tracks: TrackArrays) -> np.ndarray:
-        """The unit features [N, C] of the queries' tracks where they are sure to be seen.
-
-        That is the mean over the frames in which a point is visible and like its query. Without features C is 0.
-        """
-        if self._features is None:
-            return np.zeros((tracks.visible.shape[1], 0), np.float32)
-        total = self.own.copy()
-        for first, features in self._along(tracks.tracks):
-            sure = tracks.visible[first : first + len(features)] & (np.vecdot(features, self.own) >= SURE_COSINE)
-            for there, some in zip(features, sure, strict=True):
-                total[some] += there[some]
-        return total / np.maximum(np.linalg.norm(total, axis=-1, keepdims=True), 1e-6)
-
-    def as_tracked(self, tracks: TrackArrays) -> Appearance:
-        """Compares points with their :meth:`typical` features instead of their queries'."""
-        return self.with_features(self.typical(tracks))
-
-    def likeness(self, typical: np.ndarray, places: np.ndarray) -> np.ndarray:
-        """Cosine similarity [T, N] of index points [T, N, 2] with :meth:`typical` features [N, C]; 1 without any."""
-        if self._features is None:
-            return np.ones(places.shape[:2], np.float32)
-        return np.concatenate([np.vecdot(typical, features) for _, features in self._along(places)])
-
     def like_queries(self, places: np.ndarray) -> np.ndarray:
-        """The :meth:`likeness` [T, N] of index points [T, N, 2] with the queries themselves."""
-        return self.likeness(self.own, places)
-
-    def _along(self, places: np.ndarray) -> Iterator[tuple[int, np.ndarray]]:
-        """Features [F, N, C] of points [T, N, 2] in successive frames, each time with the first one's number."""
+        """The cosine similarity [T, N] of index points [T, N, 2] with their queries; 1 without features."""
         frames, count = places.shape[:2]
-        at_once = max(1, POINTS_AT_ONCE // max(1, count))
-        for first in range(0, frames, at_once):
-            part = places[first : first + at_once]
-            times = np.arange(first, first + len(part)).repeat(count)
-            features = self.at(times, part.reshape(-1, 2))
-            yield first, features.reshape(len(part), count, features.shape[1])
+        t, n = np.divmod(np.arange(frames * count), count)
+        parts = [self.similarity(n[of], places[t[of], n[of]], t[of]) for of in batches(len(t), POINTS_AT_ONCE)]
+        return np.concatenate(parts).reshape(frames, count)
 
     def compare(
         self, rows: np.ndarray, before: Places, after: Places, options: WalkOptions, holds: np.ndarray | bool = True

@@ -19,12 +19,12 @@ from typing import TYPE_CHECKING, Protocol
 import numpy as np
 from scipy.linalg import solveh_banded
 
-from everypoint.base.array_trees import take
+from everypoint.base.array_trees import by_frame, take
 from everypoint.base.track_arrays import TrackArrays, TracksWithError, batches, concatenate_tracks
 from everypoint.errors import InputError
 from everypoint.geometry import index_to_raster, inside_index, length, raster_to_index
 from everypoint.trackers.alignment.patch_loops import align
-from everypoint.trackers.alignment.patches import Patches, cut, gathered, warps, windows
+from everypoint.trackers.alignment.patches import Patches, cut, warps, windows
 
 if TYPE_CHECKING:
     from everypoint.data.video.originals import Originals
@@ -99,10 +99,14 @@ def at_full_resolution(
 def original_patches(queries: np.ndarray, video: Video) -> Patches | None:
     """The patches of queries [N, 3] in the original frames; None if there are none, or if they cannot be read."""
     if video.originals is not None:
-        own, size = queries[:, 0].astype(int), (video.frames.shape[1], video.frames.shape[2])
+        size = video.frames.shape[1], video.frames.shape[2]
         with unless_moved():
-            frames = zip(times := np.unique(own).tolist(), video.originals(times), strict=True)
-            return gathered([_cut(image, _warps(queries[own == t, 1:], size, image)) for t, image in frames], own)
+            images = iter(video.originals(np.unique(queries[:, 0]).astype(int).tolist()))
+
+            def patches_in(_: int, rows: np.ndarray) -> Patches:
+                return _cut(image := next(images), _warps(queries[rows, 1:], size, image))
+
+            return by_frame(queries[:, 0], patches_in)
     return None
 
 

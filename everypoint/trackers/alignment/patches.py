@@ -119,11 +119,6 @@ def cut(image: np.ndarray, warp: np.ndarray, radius: int, kept: np.ndarray | Non
     return Patches(colours, np.stack(changes, 1), weight, core, np.sqrt(np.vecdot(_squared(varies), core)))
 
 
-def gathered(parts: list[Patches], frames: np.ndarray) -> Patches:
-    """The patches of points in ``frames`` [N], from one part per frame in rising order."""
-    return Patches(*map(np.concatenate, zip(*parts, strict=True))).of(frames.argsort(kind="stable").argsort())
-
-
 def sample(image: np.ndarray, warp: np.ndarray, radius: int) -> np.ndarray:
     """The colours [N, 3, P] of a frame at warps [N, 2, 3]."""
     return _colours(pixels(image, warp, radius))

@@ -16,14 +16,14 @@ from typing import NamedTuple
 import numpy as np
 from scipy import ndimage
 
-from everypoint.base.array_trees import concatenated, copied, overwrite, take
+from everypoint.base.array_trees import by_frame, concatenated, copied, overwrite, take
 from everypoint.base.host.threads import in_threads
 from everypoint.base.track_arrays import TrackArrays
 from everypoint.geometry import Scaling, inside_index, length
 from everypoint.trackers.alignment.appearance import Appearance
 from everypoint.trackers.alignment.lines import slid
 from everypoint.trackers.alignment.patch_loops import align, sample, search
-from everypoint.trackers.alignment.patches import PLAIN, Aligned, Patches, angle, cut, gathered, turned, warps
+from everypoint.trackers.alignment.patches import PLAIN, Aligned, Patches, angle, cut, turned, warps
 from everypoint.trackers.alignment.texture import Surfaces
 
 RADIUS_PX, REACH_PX = 10, 16  # of a patch, and of the search around its expected place
@@ -89,8 +89,7 @@ def continue_templates(
 
 def query_patches(images: np.ndarray, queries: np.ndarray) -> Patches:
     """The patches of queries [N, 3] (t, x, y index)."""
-    own = queries[:, 0].astype(int)
-    return gathered([cut(images[t], warps(queries[own == t, 1:]), RADIUS_PX) for t in np.unique(own)], own)
+    return by_frame(queries[:, 0], lambda t, rows: cut(images[t], warps(queries[rows, 1:]), RADIUS_PX))
 
 
 def _groups(count: int) -> list[np.ndarray]:

@@ -1,11 +1,9 @@
-"""``walk``: for every query and frame the best chain over several intervals, with occlusion from its evidence.
+"""Multi-interval flow chaining, as in MFT (Neoral et al., WACV 2024).
 
-At frame t a point can arrive from any earlier frame s of its own track with a flow s -> t. Each arrival has a cost: the
-cost of the track at s, plus a constant, plus the squared forward-backward error of the flow there. Among the arrivals
-whose checks hold, the cheapest and most alike its query is taken; where none holds the point is occluded and keeps
-the cheapest arrival's position, at a penalty, so that later frames prefer flows that jump over the occlusion.
-Later steps correct the tracks from both directions of time (everypoint.trackers.quick.refinement.steps). The idea of
-choosing among intervals by evidence is MFT's (Neoral et al., WACV 2024).
+A point can reach the frame t from any earlier frame s of its own track that has a flow s -> t. Each such candidate
+costs as much as the track at s, plus a constant, plus the squared forward-backward error of the flow. The valid
+candidate that is cheapest and most like the query wins. If none is valid, the point is occluded. It then takes the
+cheapest candidate at a penalty, so that later frames prefer flows that jump over the occlusion.
 """
 
 from __future__ import annotations
@@ -18,16 +16,14 @@ from everypoint.base.track_arrays import TrackArrays, batches, empty_tracks
 from everypoint.config.tracking.walk import WalkOptions
 from everypoint.geometry import inside_index, length
 from everypoint.trackers.alignment.appearance import Appearance
-from everypoint.trackers.chaining.drift import drifted
-from everypoint.trackers.chaining.evidence import Evidence
-from everypoint.trackers.chaining.mismatch import mismatched
+from everypoint.trackers.chaining.evidence import Evidence, Links
 
-NEVER = 1e9  # more than any cost: an arrival that holds comes before one that does not
+NEVER = 1e9  # more than any cost: a valid candidate comes before an invalid one
 MAX_ERROR_PX = 20.0  # at which the cost of one step saturates
-ROWS_AT_ONCE = 512  # queries whose arrivals are judged at once: more would leave the processor's cache
+ROWS_AT_ONCE = 512  # queries whose candidates are judged at once: more would leave the processor's cache
 
 
-class Arrivals(NamedTuple):
+class Candidates(NamedTuple):
     """Points that could arrive in one frame from several earlier ones."""
 
     xy: np.ndarray  # float32 [M, 2]
@@ -36,7 +32,7 @@ class Arrivals(NamedTuple):
     holds: np.ndarray  # bool [M], the evidence says visible
 
 
-def walk_tracks(
+def chain_flows(
     evidence: Evidence,
     queries: np.ndarray,
     frames: int,
@@ -68,7 +64,7 @@ def walk_tracks(
             rows, direction = rows[may_return], direction[may_return]
         for part in batches(len(rows), at_once or ROWS_AT_ONCE):
             step = _Step(rows[part], start[rows[part]], direction[part], away)
-            _arrive(evidence, out, cost, step, appearance, only_visible)
+            _link(evidence, out, cost, step, appearance, only_visible)
     return out
 
 
@@ -82,7 +78,7 @@ class _Step(NamedTuple):
 
     @property
     def target(self) -> np.ndarray:
-        """The new frames."""
+        """The frames [n] that the points reach in this step."""
         return self.start + self.away * self.direction
 
 
@@ -95,16 +91,16 @@ def consistent(before: np.ndarray, after: np.ndarray, error: np.ndarray, options
     return error <= options.cycle_threshold + options.cycle_relative * motion
 
 
-def _arrive(
+def _link(
     evidence: Evidence, out: TrackArrays, cost: np.ndarray, step: _Step, appearance: Appearance, only_visible: bool
 ) -> None:
-    """Write the best arrival of each query of a step."""
+    """Write the best candidate of each query of a step."""
     options, (rows, t) = evidence.options, (step.rows, step.target)
     gaps = np.array([gap for gap in options.intervals if gap <= step.away], int)
     source = t - gaps[:, None] * step.direction  # [K, n]
     is_tried = evidence.known(np.minimum(source, t), gaps[:, None], len(cost))
     if only_visible:
-        is_tried &= out.visible[source, rows] | (gaps[:, None] == 1)  # the mismatch check compares with that step
+        is_tried &= out.visible[source, rows]
     if not is_tried.any():
         return
     way, column = np.nonzero(is_tried)
@@ -117,10 +113,10 @@ def _arrive(
     out.confidence[t, rows] = np.where(holds, 1 / (1 + price / options.cycle_threshold**2), 0)
 
 
-def _best_of_each(found: Arrivals, is_tried: np.ndarray) -> np.ndarray:
-    """The number of the best arrival of each point that has any: those that hold first, then by cost.
+def _best_of_each(found: Candidates, is_tried: np.ndarray) -> np.ndarray:
+    """The number of the best candidate of each point that has any: valid ones first, then by cost.
 
-    The arrivals are those where ``is_tried`` [K, n], for K intervals and n points, in the order of that array.
+    The candidates are those where ``is_tried`` [K, n], for K intervals and n points, in the order of that array.
     """
     rank, number = np.full(is_tried.shape, np.inf), is_tried.cumsum().reshape(is_tried.shape) - 1
     rank[is_tried] = np.fmin(found.cost.astype(np.float64) + found.unlike + np.where(found.holds, 0, NEVER), np.inf)
@@ -135,18 +131,14 @@ def _by_flows(
     steps: tuple[np.ndarray, np.ndarray, np.ndarray],
     away: int,
     appearance: Appearance,
-) -> Arrivals:
-    """Arrivals along flows of queries [M] from frames [M] to frames [M] that are ``away`` from the queries' own."""
+) -> Candidates:
+    """Candidates along flows of queries [M] from frames [M] to frames [M] that are ``away`` from the queries' own."""
     (rows, source, target), options = steps, evidence.options
     before = out.tracks[source, rows]
     xy, error = evidence.step(source, target, before)
     holds = consistent(before, xy, error, options) & inside_index(xy, *evidence.size) & out.visible[source, rows]
-    looks = appearance.compare(rows, (source, before), (target, xy), options, holds)
-    holds &= looks.same_surface
-    if options.slip_fall and away > 1:  # not in the first step, because queries are often blurred
-        holds &= ~drifted(evidence.images, (source, target), before, xy, looks.fall, options.slip_fall)
-    if options.refuse_leaps:
-        way = 2 * rows + (target > source)  # each query walks in both directions at once
-        holds &= ~mismatched(evidence, way, (source, before), (target, xy), holds, looks.similarity)
+    links = Links(rows, (source, before), (target, xy), away)
+    compared = appearance.compare(rows, links.before, links.after, options, holds)
+    holds = evidence.valid(links, compared, holds)
     price = cost[source, rows] + options.step_cost + np.minimum(error, MAX_ERROR_PX) ** 2
-    return Arrivals(xy, price.astype(np.float32), options.appearance_cost * (1 - looks.similarity), holds)
+    return Candidates(xy, price.astype(np.float32), options.appearance_cost * (1 - compared.similarity), holds)

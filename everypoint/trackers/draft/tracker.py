@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
+from everypoint.base.array_trees import by_frame
 from everypoint.base.track_arrays import TracksWithError
 from everypoint.trackers.alignment import patches
 from everypoint.trackers.causal import Estimates
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
     from everypoint.trackers.track_inputs import TrackInputs
 
 POINTS_AT_ONCE = 1024  # of open_tracker: each takes about 150 kB
+CACHE_MB, SMALL_CACHE_MB = 256, 32  # of pyramids, alone and beside another tracker; one of 480x854 takes 1.7 MB
 FEW = 16  # points that plain numpy aligns quickly enough
 UNRATED = {"right": {"always": 0.0}, "error": {"always": 0.0}}  # for the training, which has no regressions yet
 
@@ -85,6 +87,7 @@ class Draft:
         options: of the preset.
         compiled: whether to wait for the compiled alignment even for a few points. It differs by rounding errors.
         give_up_below: the confidence at which a point stays occluded for good, and is no longer searched.
+        cache_mb: memory for the pyramids of the frames.
     """
 
     def __init__(
@@ -93,9 +96,10 @@ class Draft:
         options: DraftOptions,
         compiled: bool = False,
         give_up_below: float = 0.0,
+        cache_mb: float = CACHE_MB,
     ) -> None:
         self._images, self._options, self._compiled, self._give_up_below = images, options, compiled, give_up_below
-        self._frames = Pyramids(images, options.memory_mb)
+        self._frames = Pyramids(images, cache_mb)
 
     def outward(self, queries: np.ndarray, direction: int) -> Iterator[Arrived]:
         """Follow queries float32 [N, 3] (t, x, y index) of one frame to the end (1) or the start (-1) of the video.
@@ -159,15 +163,15 @@ class Draft:
 
 def wide_patches(images: np.ndarray, queries: np.ndarray) -> patches.Patches:
     """The templates that queries [N, 3] have at half the size of their frames."""
-    own, halved = queries[:, 0].astype(int), patches.warps(queries[:, 1:] / 2)
-    return patches.gathered(
-        [patches.cut(pyramid(images[t]).colour[1], halved[own == t], RADIUS) for t in np.unique(own)], own
-    )
+    halved = patches.warps(queries[:, 1:] / 2)
+    return by_frame(queries[:, 0], lambda t, rows: patches.cut(pyramid(images[t]).colour[1], halved[rows], RADIUS))
 
 
-def open_tracker(preset: DraftOptions, inputs: TrackInputs, device: object = "cpu") -> SweepTracker:
+def open_tracker(
+    preset: DraftOptions, inputs: TrackInputs, device: object = "cpu", cache_mb: float = CACHE_MB
+) -> SweepTracker:
     """See :func:`everypoint.trackers.base.open_tracker`. Points do not influence each other."""
-    draft = Draft(inputs.frames, preset, compiled=True)
+    draft = Draft(inputs.frames, preset, compiled=True, cache_mb=cache_mb)
     checkpoints = Checkpoints(inputs.unfinished, json.dumps(weights_of("draft"))) if inputs.unfinished else None
     is_job = checkpoints is not None  # other callers want a draft at once, and often many small ones
     return SweepTracker(draft.open_sweeper, len(inputs.frames), POINTS_AT_ONCE, checkpoints, shows_progress=is_job)

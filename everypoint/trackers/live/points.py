@@ -11,7 +11,7 @@ from everypoint.geometry import Scaling
 from everypoint.trackers.alignment.patches import Patches, warps
 from everypoint.trackers.live import templates
 from everypoint.trackers.live.scene import GAPS, Observation
-from everypoint.trackers.live.support import Support
+from everypoint.trackers.live.support import MARGIN_PX, Support
 from everypoint.trackers.sweep.checkpoint import State
 
 PAST_FRAMES = max(GAPS)
@@ -112,6 +112,12 @@ class Points(NamedTuple):
         self.xy[rows], self.rest[rows], self.past_xy[rows], self.jump[rows] = xy, xy, xy[:, None], 0
         self.recent_template.put(rows, self.template.of(rows))
         self.recent_descriptors[rows] = self.descriptors[rows]
+
+    def drift(self, chosen: np.ndarray, seen: Observation) -> None:
+        """Move the ``chosen`` points, bool [N], which are absent, with the camera alone into the observed frame."""
+        self.xy[chosen] = (self.xy[chosen] + seen.camera).clip(-MARGIN_PX, max(seen.size) + MARGIN_PX)
+        self.past_xy[chosen, seen.t % PAST_FRAMES], self.past_score[chosen, seen.t % PAST_FRAMES] = self.xy[chosen], 0
+        self.unsure_frames[chosen] += 1
 
     def scaled(self, scaling: Scaling) -> Points:
         """The points in other coordinates. Each of their views keeps its own."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Container
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -102,6 +102,11 @@ class WindowKeys(NamedTuple):
     def all(cls, frames: int) -> WindowKeys:
         """Each of so many frames is a key frame."""
         return cls(np.arange(frames), [])
+
+
+def in_all_frames(values: Any, times: np.ndarray, frames: int) -> Any:
+    """Values [K, ...] of the key frames ``times`` in all of so many frames, each of which takes the nearest."""
+    return values[np.searchsorted((times[1:] + times[:-1]) / 2, range(frames))]
 
 
 class Extension(NamedTuple):

@@ -20,13 +20,13 @@ import cv2
 import numpy as np
 
 from everypoint.base.artifacts.long_tracks import Labels
-from everypoint.base.track_arrays import Follow, TracksWithError
+from everypoint.base.track_arrays import TracksWithError
 from everypoint.geometry import index_to_raster
 from everypoint.trackers.alignment.full_resolution import at_full_resolution, unless_moved
 from everypoint.trackers.blocks import open_and_follow
 from everypoint.trackers.flight.launch import changes_in_middle
 from everypoint.trackers.quick.head_start import CERTAIN, certain_draft, head_start
-from everypoint.trackers.quick.past import Past
+from everypoint.trackers.quick.past import ONLY_STEP, Past, StepFollow
 from everypoint.trackers.quick.video import Placement
 from everypoint.trackers.track_inputs import TrackInputs
 
@@ -42,7 +42,7 @@ SHARP = 0.3  # share of the working frame's pixels up to which a region is read 
 RESTING_ERROR_PX = 1.0  # of a point that has too little texture to be aligned, where nothing changes
 
 # The tracker of all frames, given its key frames in a region, their share of the whole frame, and where they lie.
-Open = Callable[[TrackInputs, float, Placement], Follow]
+Open = Callable[[TrackInputs, float, Placement], StepFollow]
 
 
 class Region(NamedTuple):
@@ -123,7 +123,7 @@ class Focused:
         self,
         inputs: TrackInputs,
         open_region: Open,
-        whole: Callable[[], Follow],
+        whole: Callable[[], StepFollow],
         key_times: np.ndarray | None = None,
     ) -> None:
         self._keys = inputs if key_times is None else inputs.of_times(key_times)
@@ -131,40 +131,37 @@ class Focused:
         self._sides = np.array(inputs.frames.shape[2:0:-1])
         self._key_times = np.arange(len(inputs.frames)) if key_times is None else key_times
 
-    def __call__(self, queries: np.ndarray, past: Past | None = None) -> TracksWithError:
-        """Follow queries [N, 3] (t, x, y index); see :meth:`FlowTracker.track`."""
-        if past is None:
-            return self._tracked(queries, None, np.ones(len(queries), bool))
+    def __call__(self, queries: np.ndarray, past: Past) -> TracksWithError:
+        """Follow points from their starts [N, 3] (t, x, y index); see :meth:`StepTracker.track`."""
+        if past.step == ONLY_STEP:
+            return self._tracked(queries, past, np.ones(len(queries), bool))
         ahead = head_start(self._inputs, self._key_times, queries, past, lambda: self._changes is not None)
         found = self._tracked(ahead.queries, ahead.past, ~ahead.is_finished)
         ahead.write_into(found)
         return found
 
-    def _tracked(self, queries: np.ndarray, past: Past | None, left: np.ndarray) -> TracksWithError:
+    def _tracked(self, queries: np.ndarray, past: Past, left: np.ndarray) -> TracksWithError:
         """The tracks of the points that are ``left``, bool [N], each by the cheapest tracker that can follow it."""
         found, size = TracksWithError.empty(len(self._inputs.frames), queries), self._inputs.frames.shape[1:3]
 
-        def follow(chosen: np.ndarray, open_tracker: Callable[[], Follow]) -> None:
-            found.put(chosen, open_and_follow(open_tracker, size, queries[chosen], past and past.part(chosen)))
+        def follow(chosen: np.ndarray, open_tracker: Callable[[], StepFollow]) -> None:
+            found.put(chosen, open_and_follow(open_tracker, size, queries[chosen], past.part(chosen)))
 
         if left.any() and (changes := self._changes) is not None:
             inside = left & changes.region.grown(MARGIN_PX / 2, self._sides).contains(queries[:, 1:])
-            is_hidden = np.zeros_like(left) if past is None else ~past.starts.decided.visible
-            is_lost = np.zeros_like(left) if past is None else ~past.starts.is_anchored
+            is_hidden, is_lost = ~past.starts.decided.visible, ~past.starts.is_anchored
             inside |= left & is_hidden & is_lost & (changes.region.share(self._sides) > 0)  # it may return there
             outside = left & ~inside
             resting = outside & ~changes.near_faint_change(queries[:, 1:], self._sides) & (is_lost | ~is_hidden)
             _rest(found, resting, past)
             left[resting] = False
-            if past is None:
-                left[self._align(found, queries, np.flatnonzero(outside))] = False
+            left[self._align(found, queries, np.flatnonzero(outside & past.starts.is_new))] = False
             if inside.any():
                 follow(inside, lambda: self._in_region)
                 core = changes.region.grown(MARGIN_PX - EDGE_PX, self._sides)
                 left[inside] = (found.visible & ~core.contains(found.tracks)).any(0)[inside]
         if left.any():
-            if past is not None:
-                past.memory.discard(past.starts.rows[left])  # of those that have left the region
+            past.memory.discard(past.starts.rows[left])  # of those that have left the region
             follow(left, lambda: self._in_whole_frames)
         return found
 
@@ -191,11 +188,11 @@ class Focused:
         return rows
 
     @functools.cached_property
-    def _in_whole_frames(self) -> Follow:
+    def _in_whole_frames(self) -> StepFollow:
         return self._open_whole()
 
     @functools.cached_property
-    def _in_region(self) -> Follow:
+    def _in_region(self) -> StepFollow:
         region = cast(Changes, self._changes).region.grown(MARGIN_PX, self._sides)
         share = region.share(self._sides)
         gc.collect()  # loading compiled loops leaves cycles, which hold the flows of the step before
@@ -206,14 +203,12 @@ class Focused:
         return self._open_region(inputs, share, placement)
 
 
-def _rest(found: TracksWithError, resting: np.ndarray, past: Past | None) -> None:
-    """Write the ratings of points around which nothing changes. In a long video, none is better than at its start."""
-    found.visible[:, resting], found.confidence[:, resting], found.error[:, resting] = True, CERTAIN, RESTING_ERROR_PX
-    if past is not None:
-        decided = past.part(resting).starts.decided
-        found.visible[:, resting], found.confidence[:, resting] = decided.visible, decided.confidence.clip(max=CERTAIN)
-        found.error[:, resting] = np.fmax(decided.error, RESTING_ERROR_PX)
-        past.memory.hold(past.starts.rows[resting])
+def _rest(found: TracksWithError, resting: np.ndarray, past: Past) -> None:
+    """Write the ratings of points around which nothing changes. None is better than at its start."""
+    decided = past.part(resting).starts.decided
+    found.visible[:, resting], found.confidence[:, resting] = decided.visible, decided.confidence.clip(max=CERTAIN)
+    found.error[:, resting] = np.fmax(decided.error, RESTING_ERROR_PX)
+    past.memory.hold(past.starts.rows[resting])
 
 
 def _cut(inputs: TrackInputs, region: Region, share: float) -> tuple[TrackInputs, Placement]:

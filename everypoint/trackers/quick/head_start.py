@@ -16,10 +16,10 @@ from everypoint.trackers.alignment.full_resolution import at_full_resolution
 from everypoint.trackers.alignment.patches import warps
 from everypoint.trackers.alignment.texture import surfaces_of
 from everypoint.trackers.causal import Estimates
-from everypoint.trackers.draft.tracker import Draft
+from everypoint.trackers.draft.tracker import SMALL_CACHE_MB, Draft
 from everypoint.trackers.flight.launch import changes_in_middle
 from everypoint.trackers.quick.past import TEMPLATE, Past
-from everypoint.trackers.quick.sources.live_pass import FINE
+from everypoint.trackers.quick.sources.live_pass import KIND as LIVE_PASS
 from everypoint.trackers.track_inputs import TrackInputs
 
 CERTAIN = 0.9  # confidence of template alignment
@@ -27,7 +27,7 @@ CERTAIN = 0.9  # confidence of template alignment
 
 def certain_draft(frames: np.ndarray) -> Draft:
     """``draft``, which gives a point up as soon as it is no longer certain."""
-    return Draft(frames, DraftOptions(memory_mb=32), compiled=True, give_up_below=CERTAIN)
+    return Draft(frames, DraftOptions(), compiled=True, give_up_below=CERTAIN, cache_mb=SMALL_CACHE_MB)
 
 
 class HeadStart(NamedTuple):
@@ -54,9 +54,9 @@ def head_start(
     that turns between key frames better. Otherwise they repeat the step: under a changing perspective a template
     slides unnoticed, as it does on a textureless surface. They also do so if they have state for the step's start.
     """
-    direction, handover, frames = past.step.direction, key_times[past.step.handover], inputs.frames
+    (direction,), handover, frames = past.step.directions, key_times[past.step.handover], inputs.frames
     last = key_times[np.clip(past.step.handover + direction, 0, len(key_times) - 1)]  # the step decides up to here
-    templates = [past.looks("template"), past.looks("wide_template")]
+    templates = [past.appearance("template"), past.appearance("wide_template")]
     tracks, shapes = certain_draft(frames).continued(queries, templates, past.starts.shapes, direction, last)
     is_certain = _certain_so_far(tracks, frames, queries, past, last)
     is_finished = is_certain[last]
@@ -64,7 +64,7 @@ def head_start(
 
     keys = key_times[::-direction]
     latest = keys[is_certain[keys].argmax(0)]
-    starts_later = ~is_finished & is_certain[keys].any(0) & ~past.is_current(FINE)
+    starts_later = ~is_finished & is_certain[keys].any(0) & ~past.is_current(LIVE_PASS)
     starts_later &= starts_later.any() and camera_is_still()
     starts_later[starts_later] = ~surfaces_of(frames, queries[starts_later]).plain
     is_final = is_certain & (
@@ -72,7 +72,7 @@ def head_start(
     )
     if (used := is_finished | starts_later).any():
         final = tracks._replace(visible=is_final).columns(used)
-        originals = past.part(used).looks("original")
+        originals = past.part(used).appearance("original")
         tracks.put(used, at_full_resolution(final, queries[used], shapes[:, used], inputs, originals))
 
     at = latest, np.arange(len(queries))
@@ -88,7 +88,7 @@ def _certain_so_far(
 
     A template hardly notices a tiny thing leave. So no frame counts if its middle changes in two successive ones.
     """
-    direction, times = past.step.direction, np.arange(len(frames))
+    (direction,), times = past.step.directions, np.arange(len(frames))
     has_begun = beyond_queries(queries, times, direction) | (times[:, None] == queries[:, 0])
     is_certain = tracks.visible & (tracks.confidence >= CERTAIN) & past.starts.is_sure
     so_far = np.logical_and.accumulate((is_certain | ~has_begun)[::direction])[::direction]

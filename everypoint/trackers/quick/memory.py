@@ -32,6 +32,10 @@ class Memory:
         """``NEVER``, ``EARLIER`` or ``LAST`` for each of some points."""
         return self._saved_in[name][rows] if name in self._saved_in else np.full(len(rows), NEVER)
 
+    def has_saved(self, name: str, rows: np.ndarray) -> np.ndarray:
+        """Which of some points have a state of this name, from any step; bool [n]."""
+        return np.asarray(self.saved_in(name, rows) != NEVER)
+
     def load(self, name: str, rows: np.ndarray, into: Any, where: np.ndarray) -> None:
         """Overwrite the tree ``into`` of some points with what was saved, ``where`` [n] is true."""
         if where.any():

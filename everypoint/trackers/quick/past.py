@@ -1,18 +1,22 @@
-"""What the sources and the selection know of the frames before a step of the sweep. A short video has no such past."""
+"""The state with which points begin a step: their queries, and what the sources have saved in earlier steps."""
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple, cast
 
 import numpy as np
 
 from everypoint.base.array_trees import copied, overwrite, take
+from everypoint.base.track_arrays import TracksWithError
 from everypoint.geometry import Scaling, length
+from everypoint.trackers.alignment.appearance import Appearance
 from everypoint.trackers.alignment.patches import warps
 from everypoint.trackers.causal import Estimates
-from everypoint.trackers.quick.memory import LAST, NEVER, Memory
-from everypoint.trackers.quick.query_looks import QueryLooks
+from everypoint.trackers.quick.memory import LAST, Memory
+from everypoint.trackers.quick.proposal import Queries
+from everypoint.trackers.quick.query_appearance import QueryAppearance
 from everypoint.trackers.quick.video import AllFrames, KeyVideo
 from everypoint.trackers.selection.candidates import Candidate, at_rest
 from everypoint.trackers.selection.cues import Origin, unit_px
@@ -31,9 +35,12 @@ def warps_name(kind: str) -> str:
 class Step(NamedTuple):
     """One step of a sweep. Its key frames are counted from 0, in the order of time."""
 
-    direction: int
+    directions: tuple[int, ...]  # of time, in which it follows the points from their starts
     handover: int  # the key frame in which the next step starts, and for which the sources save their state
     elapsed: int  # key frames of the video before the step's start, in its direction
+
+
+ONLY_STEP = Step((1, -1), handover=-1, elapsed=0)  # of a short video
 
 
 class Starts(NamedTuple):
@@ -56,15 +63,24 @@ class Starts(NamedTuple):
 
 @dataclass(frozen=True)
 class Past:
-    """The past of n points in one step. ``all_looks`` and ``memory`` have rows for all points of the sweep.
+    """The past of n points in one step. ``all_appearance`` and ``memory`` have rows for all points of the sweep.
 
     These have the coordinates of the whole frames, since the key frames of each step may show another region.
     """
 
     step: Step
     starts: Starts
-    all_looks: QueryLooks
+    all_appearance: QueryAppearance
     memory: Memory
+
+    @classmethod
+    def empty(cls, frames: AllFrames, queries: np.ndarray) -> Past:
+        """The past of points that begin the only step of some ``frames`` at their queries [n, 3]."""
+        count, xy, queries = len(queries), queries[:, 1:].astype(np.float32), queries.astype(np.float32)
+        is_new, ones = np.ones(count, bool), np.ones(count, np.float32)
+        decided, shapes = Estimates(xy, is_new, ones, 0 * ones), warps(xy)[..., :2]
+        starts = Starts(np.arange(count), xy, np.zeros(count, int), is_new, decided, shapes, queries, is_new)
+        return cls(ONLY_STEP, starts, QueryAppearance.of(frames, queries), Memory(count))
 
     def part(self, chosen: np.ndarray | slice) -> Past:
         """That of some points."""
@@ -76,13 +92,13 @@ class Past:
         overwrite(starts, starts._replace(anchors=places, is_anchored=chosen, decided=decided, shapes=shapes), chosen)
         return replace(self, starts=starts)
 
-    def looks(self, name: str) -> Any:
-        """One field of :class:`QueryLooks`."""
-        return take(getattr(self.all_looks, name), self.starts.rows)
+    def appearance(self, name: str) -> Any:
+        """One field of :class:`QueryAppearance`."""
+        return take(getattr(self.all_appearance, name), self.starts.rows)
 
     def has_saved(self, name: str) -> np.ndarray:
-        """Which points have a state of this name, from any step; bool [n]."""
-        return np.asarray(self.memory.saved_in(name, self.starts.rows) != NEVER)
+        """See :meth:`Memory.has_saved`."""
+        return self.memory.has_saved(name, self.starts.rows)
 
     def is_current(self, name: str) -> np.ndarray:
         """Which points have such a state for the start of this step; bool [n]."""
@@ -103,25 +119,30 @@ class Past:
 
 @dataclass(frozen=True)
 class KeyPast(Past):
-    """The past as the sources of some key frames need it. The further fields have the coordinates of those."""
+    """The past as the sources of some key frames need it. Their coordinates hold for all that is called ``key``."""
 
     frames: AllFrames
+    queries: np.ndarray  # [n, 3], where the points start this step
+    key_queries: np.ndarray
+    is_confirmed: np.ndarray  # bool [n], whether the template of a start fits in its key frame
     key_anchors: np.ndarray  # [n, 3]
     features: np.ndarray  # [n, C], taken once, at the anchor of the first step in which a point has needed any
-    fine_pass: Candidate  # it runs before the other sources, because it finds anchors for lost points
+    live_pass: Candidate  # as far as it has run before the other sources; see `sources.live.with_live_pass`
 
     @classmethod
-    def of(cls, past: Past, frames: AllFrames, video: KeyVideo, key_queries: np.ndarray) -> KeyPast:
-        """The past for the prepared key frames ``video`` of some ``frames``, before the fine pass has moved a point.
+    def of(cls, past: Past, frames: AllFrames, video: KeyVideo, queries: np.ndarray) -> KeyPast:
+        """The past for the prepared key frames ``video`` of some ``frames``, before any source has run.
 
         This saves the features of the points that have none yet.
         """
-        anchors = frames.on_key_frames(past.starts.anchors)[0]
-        features = video.chains.evidence.appearance(anchors).own
+        key_queries, is_confirmed = frames.on_key_frames(queries)
+        anchors, is_apart = key_queries.copy(), (past.starts.anchors != queries).any(1)
+        anchors[is_apart] = frames.on_key_frames(past.starts.anchors[is_apart])[0]
+        features = video.evidence.appearance(anchors).own
         past.load(FEATURES, features, past.has_saved(FEATURES))
         past.save(FEATURES, features)
-        unmoved = at_rest(key_queries, len(frames.keys.times))
-        return cls(past.step, past.starts, past.all_looks, past.memory, frames, anchors, features, unmoved)
+        own = queries, key_queries, is_confirmed, anchors, features, at_rest(key_queries, len(frames.keys.times))
+        return cls(past.step, past.starts, past.all_appearance, past.memory, frames, *own)
 
     @property
     def to_keys(self) -> Scaling:
@@ -129,9 +150,13 @@ class KeyPast(Past):
         return self.frames.placement.to_keys
 
     def part(self, chosen: np.ndarray | slice) -> KeyPast:
-        starts, anchors, features = take(self.starts, chosen), self.key_anchors[chosen], self.features[chosen]
-        fine_pass = self.fine_pass.part(np.s_[:, chosen])
-        return replace(self, starts=starts, key_anchors=anchors, features=features, fine_pass=fine_pass)
+        names = "starts", "queries", "key_queries", "is_confirmed", "key_anchors", "features"
+        fields = {name: take(getattr(self, name), chosen) for name in names}
+        return replace(self, **fields, live_pass=self.live_pass.part(np.s_[:, chosen]))
+
+    def feature_appearance(self, video: KeyVideo) -> Appearance:
+        """What compares places in the key frames with the features of the points."""
+        return Appearance(video.evidence.features, self.key_queries, self.features)
 
     def anchored_at(self, chosen: np.ndarray, keys: np.ndarray, xy: np.ndarray) -> KeyPast:
         """The past if the ``chosen`` points, bool [n], get new anchors: ``xy`` [n, 2] in the key frames ``keys``."""
@@ -141,7 +166,7 @@ class KeyPast(Past):
         starts.is_anchored[chosen] = True
         return replace(self, starts=starts, key_anchors=key_anchors)
 
-    def start_warps(self, kind: str, key_queries: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+    def start_warps(self, kind: str) -> tuple[np.ndarray, np.ndarray]:
         """The warps [n, 2, 3] at which a source starts, and the points, bool [n], for which they are its own.
 
         It starts again at the decided position if it has skipped a point in the step before, or has lost it.
@@ -151,21 +176,26 @@ class KeyPast(Past):
         is_far = length(own[..., 2] - self.starts.decided.xy) > ASTRAY_UNITS * unit_px(self.frames.size)
         continues = is_current & ~(is_far & self.starts.is_sure)
         carried = warps(self.to_keys.of(own[..., 2]), own[..., :2])
-        return np.where(continues[:, None, None], carried, warps(key_queries[:, 1:], self.starts.shapes)), continues
+        at_start = warps(self.key_queries[:, 1:], self.starts.shapes)
+        return np.where(continues[:, None, None], carried, at_start), continues
 
     def save_candidate(self, candidate: Candidate) -> None:
         """Save where a candidate with shapes lies at the handover, for :meth:`start_warps`."""
         xy, shape = candidate.xy[self.step.handover], cast(np.ndarray, candidate.shape)[self.step.handover]
         self.save_warps(candidate.kind, warps(self.to_keys.inverse.of(xy), shape))
 
-    def origin(self) -> Origin:
-        """What the cues of the key frames compare with."""
-        thumbnail = None if self.frames.placement.is_region else self.looks("thumbnail")
-        xy, age = self.to_keys.of(self.starts.query), self.starts.age.clip(max=MAX_AGE)
-        return Origin(self.looks("looks"), self.to_keys.zoom, xy, age, thumbnail, self.features)
+    def for_selection(self) -> Queries:
+        """The points with what their cues compare with, in the key frames and in those that are not enlarged."""
+        frames, starts, thumbnail = self.frames, self.starts, self.appearance("thumbnail")
+        age, ones = starts.age.clip(max=MAX_AGE), np.ones(len(starts.age), np.float32)
+        in_keys = self.to_keys.zoom * ones, self.to_keys.of(starts.query), age
+        key_thumbnail = None if frames.placement.is_region else thumbnail
+        key_origin = Origin(self.appearance("surroundings"), *in_keys, key_thumbnail, self.features)
+        xy = Scaling.between(frames.size, frames.not_enlarged.frames.shape[1:3]).of(starts.query)
+        origin = Origin(self.appearance("not_enlarged_surroundings"), ones, xy, age, thumbnail)
+        anchors = starts.anchors, self.key_anchors, starts.is_anchored
+        return Queries(self.queries, self.key_queries, self.is_confirmed, *anchors, origin, key_origin)
 
-    def not_enlarged_origin(self) -> Origin:
-        """The same for the cues of all frames."""
-        xy = Scaling.between(self.frames.size, self.frames.not_enlarged.frames.shape[1:3]).of(self.starts.query)
-        age = self.starts.age.clip(max=MAX_AGE)
-        return Origin(self.looks("not_enlarged_looks"), 1.0, xy, age, self.looks("thumbnail"))
+
+StepFollow = Callable[[np.ndarray, Past], TracksWithError]  # starts [n, 3] and their past -> the tracks in one step
+KeySource = Callable[[KeyPast, Sequence[Candidate]], list[Candidate]]  # from the candidates so far, further ones

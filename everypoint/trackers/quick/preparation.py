@@ -31,7 +31,8 @@ from everypoint.data.video.views import enlarged, picked, window
 from everypoint.trackers.base import open_tracker
 from everypoint.trackers.quick.between_keys import WindowKeys
 from everypoint.trackers.quick.focus import Focused
-from everypoint.trackers.quick.quick_and_best import FlowTracker
+from everypoint.trackers.quick.past import StepFollow
+from everypoint.trackers.quick.step_tracker import StepTracker
 from everypoint.trackers.quick.video import AllFrames, KeyVideo, Placement
 from everypoint.trackers.track_inputs import TrackInputs, needed
 
@@ -143,14 +144,14 @@ class Preparation(FlowPreparation):
         self.following: range | None = None  # the frames of the next step, which are prepared in the background
         self.read_ahead = ReadAhead[Callable[[], KeyVideo]]()
         self.in_advance = False  # whether a step is prepared when it opens, and not when a point needs it
-        self.at_once = False  # whether what only some points need is computed before the first of them is followed
         self._backend: Callable[[FeatureMethod], FeatureBackend] = functools.cache(lambda method: method.open(device))
         self.motion = KeyMotion(self.images, preset.uses_key_frames, sparse=len(self.images) > LONG_FRAMES)
         self._shared_maps = FeatureCache[np.ndarray](LAG_FRAMES)
         every = preset.semantic.every if preset.semantic else 1
         self._semantic_frames = FeatureCache[KeyFrame](KEPT_WINDOWS * STEP_FRAMES // every)
 
-    def open(self, frames: np.ndarray, first: int) -> Follow:
+    def open_step(self, frames: np.ndarray, first: int) -> StepFollow:
+        """The tracker of the step whose ``frames`` of ``images`` begin with the number ``first``."""
         every = self.with_key_frames(frames, first)
         uncropped = functools.partial(self._open_uncropped, every, first)
         if not self.focuses:
@@ -213,13 +214,13 @@ class Preparation(FlowPreparation):
         with progress.within(FEATURES_DONE, 1.0):
             return KeyVideo.of(self._preset, keys, self._device)
 
-    def _open_uncropped(self, frames: AllFrames, first: int) -> Follow:
+    def _open_uncropped(self, frames: AllFrames, first: int) -> StepFollow:
         """The tracker of whole frames. The next step will probably need them too, so a further core begins it."""
         video = self.key_video(frames, first)
         if (numbers := self.following) and self.threads > 1:
             later = self.with_key_frames(window(self.images, numbers), numbers.start)
             self.read_ahead.start(numbers.start, functools.partial(self._begin_key_video, later, numbers.start))
-        return FlowTracker(video, frames).track
+        return StepTracker(video, frames).track
 
     @functools.cached_property
     def key_times(self) -> Times:
@@ -234,14 +235,13 @@ class Preparation(FlowPreparation):
                 bar.advance(min(BLOCK_FRAMES, count - bar.done))
         return np.concatenate(found)
 
-    def _open_region(self, frames: AllFrames, first: int, cut: TrackInputs, share: float, place: Placement) -> Follow:
+    def _open_region(
+        self, frames: AllFrames, first: int, cut: TrackInputs, share: float, place: Placement
+    ) -> StepFollow:
         """The tracker of a region that is this share of the frame. Its support points lie as densely as ever."""
-        readout, options = self._preset.readout, self._preset.readout.companions
-        fewer = {"points": max(1, round(options.points * share)), "radius": options.radius / share**0.5}
-        readout = readout.model_copy(update={"companions": options.model_copy(update=fewer)})
-        preset = self._preset.model_copy(update={"readout": readout})
         keys = self._prepared(cut, first + frames.keys.times, cropped=True)
-        return FlowTracker(KeyVideo.of(preset, keys, self._device), frames._replace(placement=place)).track
+        video = KeyVideo.of(self._preset, keys, self._device, share)
+        return StepTracker(video, frames._replace(placement=place)).track
 
     def _prepared(self, inputs: TrackInputs, times: Times, *, cropped: bool = False) -> TrackInputs:
         """The inputs with flows, features and the frames of the semantic search."""
@@ -252,7 +252,7 @@ class Preparation(FlowPreparation):
         with progress.within(FLOWS_DONE, FEATURES_DONE):
             features = self._features(inputs, times, cropped)
         atomic.release(inputs.frames)  # what follows reads few of them
-        return self._with_semantic_frames(replace(inputs, features=features, at_once=self.at_once), times, cropped)
+        return self._with_semantic_frames(replace(inputs, features=features), times, cropped)
 
     def _features(self, inputs: TrackInputs, times: Times, cropped: bool) -> np.ndarray | None:
         """The appearance features of the frames ``times``, if the preset has any."""

@@ -7,8 +7,11 @@ frame too, with all candidates. A cue is one input of the networks: a number tha
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
+
 import numpy as np
 
+from everypoint.base.array_trees import take
 from everypoint.base.artifacts.stored_tracks import DOUBTFUL
 from everypoint.base.numerics import reproducible
 from everypoint.base.track_arrays import batches, rows_of
@@ -16,9 +19,10 @@ from everypoint.geometry import length
 from everypoint.trackers.alignment.texture import surfaces_of
 from everypoint.trackers.confidence.regression import RIGHT_SHARE, Predictors
 from everypoint.trackers.quick.between_keys import UNCONFIRMED_CONFIDENCE
-from everypoint.trackers.quick.proposal import Proposal
+from everypoint.trackers.quick.proposal import Proposal, Queries
 from everypoint.trackers.quick.video import AllFrames
 from everypoint.trackers.selection import network
+from everypoint.trackers.selection.candidates import Candidate
 from everypoint.trackers.selection.cues import VOTE, Cues
 from everypoint.trackers.selection.decision import ABSENT, RatedCandidates
 
@@ -35,21 +39,38 @@ class Rater:
         self._in_all_frames = Cues(frames.not_enlarged.frames)
         self.unit = self._in_keys.unit * frames.placement.scale  # of the networks' lengths, in px
 
-    def rate(self, proposal: Proposal) -> RatedCandidates:
-        """The candidates of the key frames, followed by the rivals."""
-        parts = batches(len(proposal.queries), max(1, POSITIONS_AT_ONCE // len(self._key_images)))
-        with reproducible.threads(self._threads):
-            ratings = list(reproducible.side_by_side(self._by_networks, [proposal.columns(of) for of in parts], "cpu"))
-        rated = RatedCandidates.joined(ratings, axis=2)
+    def rate(self, proposal: Proposal, on_keys: RatedCandidates | None = None) -> RatedCandidates:
+        """The candidates of the key frames, followed by the rivals.
+
+        If no rival disputes a track, the caller may know the ratings ``on_keys`` already.
+        """
+        if on_keys is None:
+            rated = self._in_batches(len(proposal.queries), lambda rows: self._by_networks(proposal.columns(rows)))
+        else:
+            rated = _in_all_frames(proposal, on_keys)
         self._add_source_evidence(rated, proposal)
         return rated
 
-    def key_cues(self, proposal: Proposal) -> Predictors:
-        """The cues [C, K, N] of the C candidates of the K key frames."""
+    def rate_briefly(self, points: Queries, candidates: Sequence[Candidate]) -> RatedCandidates:
+        """The ratings that the first network alone gives some candidates in the key frames."""
+
+        def rate(rows: slice) -> RatedCandidates:
+            some, own = take(points, rows), [of.part(np.s_[:, rows]) for of in candidates]
+            return self._on_key_frames(some, own, self.key_cues(some, own), members=1)
+
+        return self._in_batches(len(points.places), rate)
+
+    def _in_batches(self, count: int, rate: Callable[[slice], RatedCandidates]) -> RatedCandidates:
+        parts = batches(count, max(1, POSITIONS_AT_ONCE // len(self._key_images)))
+        with reproducible.threads(self._threads):
+            return RatedCandidates.joined(list(reproducible.side_by_side(rate, parts, "cpu")), axis=2)
+
+    def key_cues(self, points: Queries, candidates: Sequence[Candidate]) -> Predictors:
+        """The cues [C, K, N] of C candidates of the K key frames."""
+        shape = len(candidates), *candidates[0].xy.shape[:-1]
         if len(self._key_images) == 1:  # it has only the queries
-            return {VOTE: np.ones(proposal.key_xy.shape[:-1], np.float32)}
-        origin, shape = proposal.past.origin() if proposal.past else None, proposal.key_xy.shape[:-1]
-        cues = self._in_keys.of(proposal.on_keys, proposal.key_queries, origin)
+            return {VOTE: np.ones(shape, np.float32)}
+        cues = self._in_keys.of(candidates, points.key_places, points.key_origin)
         return {name: np.broadcast_to(values, shape) for name, values in cues.items()}
 
     def cues_in_all_frames(self, proposal: Proposal, key_cues: Predictors) -> Predictors:
@@ -63,7 +84,7 @@ class Rater:
         # If all are key frames, the C candidates need no new cues. But some cues compare a rival with the track.
         extended = [proposal.in_all_frames(of.kind) for of in proposal.on_keys[: count if len(between) else 1]]
         measured = [self._frames.in_not_enlarged(of) for of in (*extended, *proposal.rivals)]
-        origin = proposal.past.not_enlarged_origin() if proposal.past else None
+        origin = proposal.points.origin
         of_pixels = self._in_all_frames.of(measured, self._frames.not_enlarged_queries(proposal.queries), origin)
         shape = count + len(proposal.rivals), *proposal.is_disputed.shape
         cues = {name: np.zeros(shape, np.float32) for name in key_cues | of_pixels}
@@ -82,10 +103,8 @@ class Rater:
         That second rating replaces the first for all candidates where a rival disputes and beats the track. A rival
         also gets it wherever it lies apart from the track, so that a path can stay on a ball through a gap.
         """
-        key_cues, count = self.key_cues(proposal), len(proposal.on_keys)
-        rated = RatedCandidates.absent(proposal.xy)
-        for whole, on_keys in zip(rated.ratings, self._on_key_frames(proposal, key_cues).ratings, strict=True):
-            whole[:count] = proposal.extension.spread(on_keys)
+        key_cues, count = self.key_cues(proposal.points, proposal.on_keys), len(proposal.on_keys)
+        rated = _in_all_frames(proposal, self._on_key_frames(proposal.points, proposal.on_keys, key_cues))
         for rows in rows_of(np.any(proposal.is_disputed, 0), max(1, POSITIONS_AT_ONCE // len(proposal.is_disputed))):
             disputed = proposal.columns(rows)
             again = self._with_rivals(disputed, {name: values[..., rows] for name, values in key_cues.items()})
@@ -95,9 +114,11 @@ class Rater:
             rated.put(rows, again, where=is_beaten | is_apart)
         return rated
 
-    def _on_key_frames(self, proposal: Proposal, key_cues: Predictors) -> RatedCandidates:
-        xy, own = proposal.key_xy, proposal.key_queries[:, 0].astype(int)
-        rated = self._rated(key_cues, xy, self._in_keys.unit, own)
+    def _on_key_frames(
+        self, points: Queries, candidates: Sequence[Candidate], cues: Predictors, members: int | None = None
+    ) -> RatedCandidates:
+        xy, own = np.array([of.xy for of in candidates], np.float32), points.key_places[:, 0].astype(int)
+        rated = self._rated(cues, xy, self._in_keys.unit, own, members)
         asked = np.s_[:, own, np.arange(len(own))]  # the networks have not learned to rate the query itself
         rated.merit[asked], rated.weight[asked], rated.confidence[asked], rated.error[asked] = 1, 0, 1, 0
         return rated
@@ -105,10 +126,12 @@ class Rater:
     def _with_rivals(self, proposal: Proposal, key_cues: Predictors) -> RatedCandidates:
         return self._rated(self.cues_in_all_frames(proposal, key_cues), proposal.xy, self.unit, proposal.queries[:, 0])
 
-    def _rated(self, cues: Predictors, xy: np.ndarray, unit: float, own: np.ndarray) -> RatedCandidates:
+    def _rated(
+        self, cues: Predictors, xy: np.ndarray, unit: float, own: np.ndarray, members: int | None = None
+    ) -> RatedCandidates:
         """Candidates [C, T, N, 2] in frames whose ``unit`` is so many px, of queries in the frames ``own`` [N]."""
         networks = network.in_use()
-        ratings = networks.rate(network.stacked(cues, networks.names), xy / unit, own)
+        ratings = networks.rate(network.stacked(cues, networks.names), xy / unit, own, members)
         return RatedCandidates.of(ratings, xy, self.unit, cues[VOTE][0], networks.calibration)
 
     def _add_source_evidence(self, rated: RatedCandidates, proposal: Proposal) -> None:
@@ -120,7 +143,7 @@ class Rater:
         """
         count, is_covered = len(proposal.on_keys), proposal.extension.is_covered
         rated.visible_above[:count][is_covered], rated.confidence[:count][is_covered] = np.inf, 0
-        highest = np.where(proposal.is_confirmed, 1, UNCONFIRMED_CONFIDENCE)
+        highest = np.where(proposal.points.is_confirmed, 1, UNCONFIRMED_CONFIDENCE)
         rated.confidence[:count] = np.minimum(rated.confidence[:count], highest)
         calibration = network.in_use().calibration
         for number, rival in enumerate(proposal.rivals, count):
@@ -139,3 +162,11 @@ class Rater:
         has_moved = length(rated.xy - proposal.in_all_frames("camera").xy) > right_px
         # This factor keeps the confidence below the threshold at which pictures mark a position as uncertain.
         rated.confidence[has_moved & surfaces_of(self._key_images, proposal.key_queries).line] *= DOUBTFUL
+
+
+def _in_all_frames(proposal: Proposal, on_keys: RatedCandidates) -> RatedCandidates:
+    """Extend the ratings of the key frames to all frames. The rivals are absent."""
+    rated = RatedCandidates.absent(proposal.xy)
+    for whole, values in zip(rated.ratings, on_keys.ratings, strict=True):
+        whole[: len(values)] = proposal.extension.spread(values)
+    return rated

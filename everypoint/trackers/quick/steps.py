@@ -41,6 +41,11 @@ class Steps:
         """The numbers of the steps that decide frames, one or an array, in a direction of time."""
         return np.searchsorted(self._firsts, t, "right") - 1 if direction == 1 else np.searchsorted(self._lasts, t)
 
+    def between(self, first: int, last: int, direction: int) -> range:
+        """The numbers of the steps that decide the frames from ``first`` to ``last``, in a direction of time."""
+        start, end = self.at([first, last], direction)
+        return range(start, end + direction, direction)
+
     def last_decided(self, number: int, direction: int) -> int:
         """The last frame before the start of the next step, or that of the video."""
         if 0 <= number + direction < len(self):

@@ -11,36 +11,36 @@ from typing import cast
 
 import numpy as np
 
-from everypoint.base.array_trees import arrays_in, take
+from everypoint.base.array_trees import put, take
 from everypoint.base.track_arrays import TracksWithError, most_confident_frames
+from everypoint.trackers.alignment.full_resolution import original_patches
 from everypoint.trackers.alignment.patches import warps
 from everypoint.trackers.causal import Estimates
-from everypoint.trackers.quick.memory import NEVER, Memory
+from everypoint.trackers.quick.memory import Memory
 from everypoint.trackers.quick.past import TEMPLATE, Past, Starts, Step, warps_name
-from everypoint.trackers.quick.query_looks import QueryLooks
+from everypoint.trackers.quick.query_appearance import QueryAppearance
 from everypoint.trackers.quick.steps import Steps
 from everypoint.trackers.quick.video import AllFrames
 from everypoint.trackers.sweep.checkpoint import State
 from everypoint.trackers.sweep.driver import Sweep
 
-QUERY_FRAMES_AT_ONCE = 16  # that are in memory while the looks of their points are cut
 MIN_ANCHOR_CONFIDENCE = 0.3  # a less sure position may lie on an occluder, which the flows would follow
 
 
 # The number of a step, queries [n, 3] that count from its first frame, and their past -> the tracks in its frames.
-StepTracker = Callable[[int, np.ndarray, Past], TracksWithError]
+TrackStep = Callable[[int, np.ndarray, Past], TracksWithError]
 
 
 class QuickSweeper:
     """A :class:`.sweep.driver.Sweeper` that decides after a lag. ``video`` has all frames."""
 
-    def __init__(self, video: AllFrames, steps: Steps, track: StepTracker, sweep: Sweep) -> None:
+    def __init__(self, video: AllFrames, steps: Steps, track: TrackStep, sweep: Sweep) -> None:
         self._video, self._steps, self._track = video, steps, track
         self._queries, self._direction = sweep.queries, sweep.frames.step
         self._homes = steps.at(self._queries[:, 0], self._direction)
         self._memory, self._rows = Memory(len(self._queries)), np.zeros(0, int)
-        self._looks: QueryLooks | None = None
-        self._has_looks = np.zeros(len(self._queries), bool)
+        self._appearance: QueryAppearance | None = None
+        self._is_cut = np.zeros(len(self._queries), bool)
         self._number, self._tracks = -1, _occluded(0, self._queries)  # of the current step, in all its frames
 
     def step(self, t: int) -> Estimates:
@@ -73,8 +73,8 @@ class QuickSweeper:
             for new, old in zip(tracks, self._tracks, strict=True):
                 new[shared - frames.start] = old[shared - steps.frames(self._number).start]
         queries, starts = self._starts(number, rows, tracks, keys - frames.start)
-        step = Step(direction, steps.handover(number, direction), steps.elapsed(number, direction))
-        found = self._track(number, queries, Past(step, starts, self._looks_of(rows), self._memory))
+        step = Step((direction,), steps.handover(number, direction), steps.elapsed(number, direction))
+        found = self._track(number, queries, Past(step, starts, self._appearance_of(rows), self._memory))
         self._memory.end_step()
         # The start is no query, so its ratings are arbitrary. The step before decides until the next key frame.
         is_decided = (direction * (np.array(frames) - keys[1]) <= 0)[:, None] & ~starts.is_new
@@ -99,25 +99,23 @@ class QuickSweeper:
         anchors = np.where(is_sure[:, None], np.column_stack([times, before.tracks[times, rows]]), places)
         age = self._steps.keys_between(queries[:, 0], first + places[:, 0])
         warp, name = warps(decided.xy), warps_name(TEMPLATE)
-        self._memory.load(name, rows, warp, self._memory.saved_in(name, rows) != NEVER)
+        self._memory.load(name, rows, warp, self._memory.has_saved(name, rows))
         return places, Starts(
             rows, queries[:, 1:], age, is_new, decided, warp[..., :2], anchors.astype(np.float32), is_sure | is_new
         )
 
-    def _looks_of(self, rows: np.ndarray) -> QueryLooks:
-        """Those of all points, of which these rows are filled."""
-        missing = rows[~self._has_looks[rows]]
-        times, numbers = np.unique(self._queries[missing, 0], return_inverse=True)
-        for first in range(0, len(times), QUERY_FRAMES_AT_ONCE):
-            some = missing[(numbers >= first) & (numbers < first + QUERY_FRAMES_AT_ONCE)]
-            new = QueryLooks.of(self._video, self._queries[some])
-            looks = self._looks or take(new, np.zeros(len(self._queries), int))
-            if looks.original is None or new.original is None:  # the video has been moved
-                looks, new = looks._replace(original=None), new._replace(original=None)
-            for whole, part in zip(arrays_in(looks), arrays_in(new), strict=True):
-                whole[some] = part
-            self._looks, self._has_looks[some] = looks, True
-        return cast(QueryLooks, self._looks)
+    def _appearance_of(self, rows: np.ndarray) -> QueryAppearance:
+        """The appearance of all queries, of which these rows are filled."""
+        if len(missing := rows[~self._is_cut[rows]]):
+            queries = self._queries[missing]
+            new = QueryAppearance.of(self._video, queries)
+            new = new._replace(original=original_patches(queries, self._video.inputs))
+            known = self._appearance or take(new, np.zeros(len(self._queries), int))
+            if known.original is None or new.original is None:  # the video has been moved
+                known, new = known._replace(original=None), new._replace(original=None)
+            put(known, missing, new)
+            self._appearance, self._is_cut[missing] = known, True
+        return cast(QueryAppearance, self._appearance)
 
 
 def _occluded(frames: int, queries: np.ndarray) -> TracksWithError:

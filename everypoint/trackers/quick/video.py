@@ -1,4 +1,4 @@
-"""What the sources of ``quick`` may read of a video or of one step of it: its key frames, and all its frames."""
+"""What the sources of ``quick`` may read of one step: its key frames, and all its frames."""
 
 from __future__ import annotations
 
@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
-from everypoint.base.track_arrays import Follow, TrackArrays, TracksWithError
 from everypoint.config.trackers import WalkPreset
-from everypoint.geometry import Scaling, index_to_raster, inside_index, raster_to_index, scale_index
-from everypoint.trackers.alignment.appearance import FeatureVolume
-from everypoint.trackers.quick.between_keys import UNCONFIRMED_CONFIDENCE, BetweenKeys, Extension, WindowKeys
-from everypoint.trackers.quick.flow_chains import FlowChains
-from everypoint.trackers.redetection.matcher import FeatureMatcher
-from everypoint.trackers.selection.candidates import Candidate, tracked
+from everypoint.config.tracking.walk import WalkOptions
+from everypoint.correspondences.flow.live import LiveFlows
+from everypoint.geometry import Scaling, index_to_raster, raster_to_index, scale_index
+from everypoint.trackers.chaining.evidence import Evidence
+from everypoint.trackers.quick.between_keys import BetweenKeys, Extension, WindowKeys
+from everypoint.trackers.quick.support_points import Block, track_support_points
+from everypoint.trackers.selection.candidates import Candidate
 from everypoint.trackers.selection.cues import Cues
 from everypoint.trackers.track_inputs import TrackInputs, needed
 
@@ -22,27 +22,33 @@ if TYPE_CHECKING:
     import torch
 
 
+CHAINING = WalkOptions(cycle_threshold=4.0)
+
+
 class KeyVideo(NamedTuple):
-    """The key frames of a video, with all that is prepared of them. They may show only a region, but sharper."""
+    """The key frames of a step, with all that is prepared of them. They may show only a region, but sharper."""
 
     preset: WalkPreset
     inputs: TrackInputs
     device: torch.device | str
-    chains: FlowChains
+    evidence: Evidence
+    support: list[Block]
 
     @classmethod
-    def of(cls, preset: WalkPreset, inputs: TrackInputs, device: torch.device | str) -> KeyVideo:
-        """Prepare the chaining of flows."""
-        matcher = None
-        if preset.features is not None:
-            size = inputs.frames.shape[1], inputs.frames.shape[2]
-            matcher = FeatureMatcher(FeatureVolume(needed(inputs.features, "features"), size))
-        return cls(preset, inputs, device, FlowChains(preset, inputs, matcher))
+    def of(cls, preset: WalkPreset, inputs: TrackInputs, device: torch.device | str, share: float = 1.0) -> KeyVideo:
+        """Track the support points of key frames that show this ``share`` of the picture."""
+        evidence = Evidence(needed(inputs.flows, "flows"), CHAINING, inputs.features)
+        support = track_support_points(evidence, len(inputs.frames), share, flow_threads(inputs))
+        return cls(preset, inputs, device, evidence, support)
 
     def cues(self) -> Cues:
         """What the selection reads of these frames."""
-        evidence = self.chains.evidence
-        return Cues(self.inputs.frames, evidence.features, evidence.store, list(self.chains.support or ()))
+        return Cues(self.inputs.frames, self.evidence.features, self.evidence.store, self.support)
+
+
+def flow_threads(inputs: TrackInputs) -> int:
+    """How many threads may read the flows at once. Only one may read those that are computed on demand."""
+    return inputs.threads if isinstance(inputs.flows, LiveFlows) and inputs.flows.is_complete else 1
 
 
 class Placement(NamedTuple):
@@ -100,20 +106,6 @@ class AllFrames(NamedTuple):
         xy = self.placement.in_frames(np.array([of.xy for of in candidates]))
         is_shown = [np.broadcast_to((of.cues or {}).get("visible", 1) > 0, xy.shape[1:3]) for of in candidates]
         return BetweenKeys(self.inputs.frames, self.keys, self.inputs.threads).extend(xy, np.array(is_shown), queries)
-
-    def filled(self, follow: Follow, queries: np.ndarray) -> TracksWithError:
-        """The tracks of a tracker of the key frames in all frames, for presets without a selection.
-
-        Their errors are unknown.
-        """
-        key_queries, is_confirmed = self.on_key_frames(queries)
-        found = follow(key_queries)
-        extension = self.extend([tracked("track", found.tracks, found.visible)], queries)
-        visible = extension.shows(found.visible) & inside_index(extension.xy[0], *self.size)
-        confidence = extension.spread(found.confidence)[0] * ~extension.is_covered[0]
-        confidence[:, ~is_confirmed] = confidence[:, ~is_confirmed].clip(max=UNCONFIRMED_CONFIDENCE)
-        tracks = TracksWithError.of(TrackArrays(extension.xy[0], visible, confidence))
-        return tracks.through(queries)._replace(error=np.full_like(confidence, np.nan))
 
     def in_not_enlarged(self, candidate: Candidate) -> Candidate:
         """A candidate in the coordinates of ``not_enlarged``."""

@@ -14,7 +14,7 @@ from typing import NamedTuple
 import cv2
 import numpy as np
 
-from everypoint.base.array_trees import take
+from everypoint.base.array_trees import by_frame
 from everypoint.geometry import length, scale_index
 from everypoint.trackers.alignment.appearance import Appearance, FeatureVolume
 from everypoint.trackers.alignment.patch_loops import sample
@@ -49,8 +49,8 @@ def unit_px(size: Sequence[int]) -> float:
     return float(np.sqrt(size[0] * size[1]) / UNIT_CELLS)
 
 
-class Looks(NamedTuple):
-    """How the surroundings of N queries look."""
+class Surroundings(NamedTuple):
+    """The pixels and edges around N queries."""
 
     fine: np.ndarray  # [N, 3, P], the colours of their patches
     coarse: np.ndarray
@@ -61,17 +61,12 @@ class Looks(NamedTuple):
 class Origin(NamedTuple):
     """What is remembered of N queries that may lie far outside the frames in which their candidates are rated."""
 
-    looks: Looks
-    zoom: float  # px of these frames per px of the queries' own
+    surroundings: Surroundings
+    zoom: np.ndarray  # [N], px of these frames per px of the queries' own
     xy: np.ndarray  # [N, 2], the queries in these frames' coordinates
     age: np.ndarray  # [N], frames from the queries to those in which the candidates start
     thumbnail: np.ndarray | None  # of each query's frame, unless these frames show only a region
     features: np.ndarray | None = None  # [N, C]
-
-    def part(self, rows: np.ndarray | slice) -> Origin:
-        """That of some points."""
-        thumbnail, features = (None if of is None else of[rows] for of in (self.thumbnail, self.features))
-        return Origin(take(self.looks, rows), self.zoom, self.xy[rows], self.age[rows], thumbnail, features)
 
 
 class Cues:
@@ -88,11 +83,11 @@ class Cues:
         self.size = images.shape[1], images.shape[2]
         self.unit = unit_px(self.size)
 
-    def looks(self, queries: np.ndarray) -> Looks:
-        """How queries [N, 3] (t, x, y index) of these frames look."""
+    def surroundings(self, queries: np.ndarray) -> Surroundings:
+        """Cut the surroundings of queries [N, 3] (t, x, y index) from these frames."""
         own, xy, unshaped = queries[:, 0].astype(int), queries[:, 1:], np.eye(2, dtype=np.float32)
         fine, coarse = (_patches_of(*of, own) for of in self._patch_warps(xy, unshaped))
-        return Looks(fine, coarse, colours_at(self.images, queries), Outlines.around(self.images, queries))
+        return Surroundings(fine, coarse, colours_at(self.images, queries), Outlines.around(self.images, queries))
 
     def of(self, candidates: Sequence[Candidate], queries: np.ndarray, origin: Origin | None = None) -> Predictors:
         """The cues of candidates that start at the queries [N, 3]. Their kinds differ; the track is first.
@@ -100,20 +95,20 @@ class Cues:
         With an ``origin``, they are compared with that instead of these queries.
         """
         xy, own = np.array([of.xy for of in candidates], np.float32), queries[:, 0].astype(int)
-        origin = origin or Origin(self.looks(queries), 1.0, queries[:, 1:], np.zeros(len(own), int), None)
+        if origin is None:
+            zoom, age = np.ones(len(own), np.float32), np.zeros(len(own), int)
+            origin = Origin(self.surroundings(queries), zoom, queries[:, 1:], age, None)
         unshaped = np.broadcast_to(np.eye(2, dtype=np.float32), (*xy.shape[1:], 2))
         shapes = np.array([unshaped if of.shape is None else of.shape for of in candidates], np.float32)
-        shapes, looks = shapes.clip(-MAX_STRETCH, MAX_STRETCH), origin.looks
+        shapes, around = shapes.clip(-MAX_STRETCH, MAX_STRETCH), origin.surroundings
         cues = self._of_paths(xy, own, origin) | self._of_frames(own, origin.thumbnail)
-        cues |= twin_cues(self.images, xy, queries, self.unit, looks.middle)
+        cues |= twin_cues(self.images, xy, queries, self.unit, around.middle)
         cues["deformed"] = np.sqrt(np.abs(shapes - unshaped).max((-2, -1)))
-        fine, coarse = self._patch_warps(xy, origin.zoom * shapes)
-        cues |= _of_patches("fine", *fine, looks.fine, own) | _of_patches("coarse", *coarse, looks.coarse, own)
-        cues |= self._of_outlines(looks.outlines.zoomed(origin.zoom), xy, shapes)
+        fine, coarse = self._patch_warps(xy, origin.zoom[:, None, None] * shapes)
+        cues |= _of_patches("fine", *fine, around.fine, own) | _of_patches("coarse", *coarse, around.coarse, own)
+        cues |= self._of_outlines(around.outlines.zoomed(origin.zoom), xy, shapes)
         if self._features is not None:
-            appearance = Appearance(self._features, queries)
-            appearance = appearance if origin.features is None else appearance.with_features(origin.features)
-            cues |= _of_features(appearance, xy, own)
+            cues |= _of_features(Appearance(self._features, queries, origin.features), xy, own)
         if self._flows is not None:
             cues |= self._of_flows(self._flows, xy, own)
         if self._support:
@@ -237,10 +232,7 @@ def _of_features(appearance: Appearance, xy: np.ndarray, own: np.ndarray) -> Pre
 
 def _patches_of(images: np.ndarray, warp: np.ndarray, own: np.ndarray) -> np.ndarray:
     """The colours [N, 3, P] at warps [N, 2, 3] of the frames ``own`` [N]."""
-    colours = np.empty((len(own), 3, len(_BELL)), np.float32)
-    for t in np.unique(own):
-        colours[own == t] = sample(images[t], warp[own == t], RADIUS_SAMPLES)
-    return colours
+    return by_frame(own, lambda t, rows: sample(images[t], warp[rows], RADIUS_SAMPLES))
 
 
 def _of_patches(scale: str, images: np.ndarray, warp: np.ndarray, first: np.ndarray, own: np.ndarray) -> Predictors:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import itertools
 import json
 from collections.abc import Sequence
 from pathlib import Path
@@ -114,17 +115,17 @@ class Ensemble(nn.ModuleList):
         super().__init__(members)
         self.names, self.calibration = members[0].names, calibration or Calibration()
 
-    def forward(self, cues: Tensor, xy: Tensor, own: Tensor) -> Ratings:
-        """See :meth:`SelectionNetwork.forward`."""
-        ratings = [member(cues, xy, own) for member in self]
+    def forward(self, cues: Tensor, xy: Tensor, own: Tensor, members: int | None = None) -> Ratings:
+        """The mean ratings of all networks, or of the first ``members``; see :meth:`SelectionNetwork.forward`."""
+        ratings = [member(cues, xy, own) for member in itertools.islice(self, members)]
         return Ratings(*(torch.stack(values).mean(0) for values in zip(*ratings, strict=True)))
 
-    def rate(self, cues: np.ndarray, xy: np.ndarray, own: np.ndarray) -> Ratings:
+    def rate(self, cues: np.ndarray, xy: np.ndarray, own: np.ndarray, members: int | None = None) -> Ratings:
         """The same for arrays, without gradients, and for a few points at a time."""
         values, places, query_frames = map(torch.from_numpy, (cues, xy, own.astype(np.int64)))
         with torch.inference_mode(), one_thread(values):
             parts = [
-                self(values[:, :, rows].contiguous(), places[:, :, rows], query_frames[rows])
+                self(values[:, :, rows].contiguous(), places[:, :, rows], query_frames[rows], members)
                 for rows in batches(len(own), max(1, POSITIONS_AT_ONCE // xy.shape[1]))
             ]
             within, *others = zip(*parts, strict=True)  # only `within` has an axis after that of the points

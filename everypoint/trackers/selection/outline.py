@@ -16,7 +16,7 @@ import numpy as np
 
 from everypoint.base.numerics import bilinear
 from everypoint.geometry import inside_index, length
-from everypoint.trackers.alignment.patches import COLOURS, warps
+from everypoint.trackers.alignment.patches import COLOURS
 from everypoint.trackers.chaining.cycle import Flows
 from everypoint.trackers.confidence.regression import Predictors
 from everypoint.trackers.selection.candidates import Candidate
@@ -70,7 +70,7 @@ class Outlines(NamedTuple):
         """The outlines of some queries."""
         return Outlines(*(values[rows] for values in self))
 
-    def zoomed(self, factor: float) -> Outlines:
+    def zoomed(self, factor: float | np.ndarray) -> Outlines:
         """The outlines in frames that are enlarged by a factor."""
         return self._replace(radius=factor * self.radius)
 
@@ -105,15 +105,10 @@ class Outlines(NamedTuple):
         }
 
 
-def by_outline(images: np.ndarray, flows: Flows, queries: np.ndarray) -> Candidate:
-    """Where their outlines take queries [N, 3] (t, x, y index) through ``images`` uint8 [T, H, W, 3]."""
-    return follow_outlines(Outlines.around(images, queries), images, flows, queries[:, 0], warps(queries[:, 1:]))
-
-
 def follow_outlines(
     outlines: Outlines, images: np.ndarray, flows: Flows, times: np.ndarray, warp: np.ndarray
 ) -> Candidate:
-    """The same for known outlines, whose shapes and positions in the frames ``times`` [N] are the warps [N, 2, 3]."""
+    """Track outlines through ``images`` uint8 [T, H, W, 3], from their warps [N, 2, 3] in the frames ``times`` [N]."""
     own, start = times.astype(int), outlines.poses(warp[..., 2], warp[..., :2])
     poses, found = np.tile(start, (len(images), 1, 1, 1)), np.ones((len(images), len(own)), np.float32)
     for direction in (1, -1):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import numpy as np
 
+from everypoint.base.array_trees import by_frame
 from everypoint.geometry import length
 from everypoint.trackers.alignment.patch_loops import sample
 from everypoint.trackers.alignment.patches import warps
@@ -44,11 +45,7 @@ def on_resting_twin(images: np.ndarray, xy: np.ndarray, queries: np.ndarray, own
 
 def colours_at(images: np.ndarray, queries: np.ndarray) -> np.ndarray:
     """The few colours [N, P] at queries [N, 3] by which twins are recognised."""
-    own = queries[:, 0].astype(int)
-    colours = np.empty((len(own), 3 * (2 * RADIUS_SAMPLES + 1) ** 2), np.float32)
-    for t in np.unique(own):
-        colours[own == t] = _colours(images[t], queries[own == t, 1:])
-    return colours
+    return by_frame(queries[:, 0], lambda t, rows: _colours(images[t], queries[rows, 1:]))
 
 
 def _of_places(

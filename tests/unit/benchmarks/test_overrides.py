@@ -12,7 +12,10 @@ from everypoint.pipeline.clip.opening import preset_in_force
     "given",
     [
         [],
-        ["{all: {semantic: null, optimize: {steps: 7}}}", "{quick: {patches: false}, cadex: {optimize: {steps: 9}}}"],
+        [
+            "{all: {semantic: null, optimize: {steps: 7}}}",
+            "{quick: {every_frame: true}, cadex: {optimize: {steps: 9}}}",
+        ],
         ["{all: {features: {kind: vit, short_side: 224}}}"],
     ],
 )
@@ -23,9 +26,9 @@ def test_python_gets_the_preset_that_the_workflow_gets(script, preset, given):
 
 
 def test_later_overrides_win_and_other_presets_are_left_out(script, tmp_path):
-    (tmp_path / "a.yaml").write_text("quick: {patches: false, focus: false}\ndraft: {patches: false}")
+    (tmp_path / "a.yaml").write_text("quick: {every_frame: true, focus: false}\ndraft: {every_frame: true}")
     found = script("common.runs").read_overrides([str(tmp_path / "a.yaml"), '{"quick": {"focus": true}}'], ["quick"])
-    assert found == {"quick": {"patches": False, "focus": True}}
+    assert found == {"quick": {"every_frame": True, "focus": True}}
 
 
 @pytest.mark.parametrize(

@@ -17,7 +17,7 @@ from tests.unit.motion.inputs.long_tracks.made import images, random_queries, sm
 def test_a_small_clip_gives_the_tracks_of_its_enlargement(preset, windows, tmp_path, monkeypatch):
     monkeypatch.setattr("everypoint.config.trackers.PIXELS", 128 * 192)
     # The rigid templates and the search for moving things read the frames that are not enlarged.
-    monkeypatch.setattr("everypoint.trackers.quick.quick_and_best.EVERY_FRAME_SOURCES", ())
+    monkeypatch.setattr("everypoint.trackers.quick.step_tracker.EVERY_FRAME_SOURCES", ())
     monkeypatch.setattr("everypoint.trackers.quick.sources.rigid.open_source", lambda _: lambda *_: [])
     options = {"features": {"weights": random_resnet(tmp_path)[1]}, "semantic": None}
 

@@ -18,7 +18,7 @@ from everypoint.trackers.clip import ClipTracker
 from tests.unit.trackers.worlds import scene
 
 SCENE, FRAMES, SIZE, START = "occluder", 8, (96, 128), 3
-CHEAP = {"quick": {"features": None, "walk": {"slip_fall": 0.0}, "readout": {"companions": {"every": 0}}}}
+CHEAP = {"quick": {"features": None}}
 
 
 def clip_of(preset: str = "quick", original: tuple[int, int] = SIZE) -> ClipTracker:

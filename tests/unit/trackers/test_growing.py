@@ -34,7 +34,7 @@ def tracker_of(open_step) -> QuickTracker:
         stored_frames=frames,
         whole_frames=AllFrames.of(TrackInputs(frames)),
         key_times=np.arange(FRAMES),
-        open=lambda *step: (lambda follow: lambda queries, *_: follow(queries))(open_step(*step)),
+        open_step=lambda *step: (lambda follow: lambda queries, *_: follow(queries))(open_step(*step)),
         read_ahead=ReadAhead(),
         job_folder=None,
         focuses=False,

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.slow
 
 FRAMES, POINTS = 10, 24
 TOLERANCE_PX = 0.05  # matrix products round differently for different numbers of points
-CHEAP = {"flow": {"gaps": [1, 2, 4]}, "readout": {"companions": {"points": 200}}}
+CHEAP = {"flow": {"gaps": [1, 2, 4]}}
 
 
 @pytest.fixture

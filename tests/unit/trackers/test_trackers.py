@@ -11,7 +11,7 @@ import torch
 from everypoint.config.models import Planes
 from everypoint.config.presets import load_preset, preset_names
 from everypoint.config.trackers import ChainPreset, ModelPreset, Preset, WalkPreset
-from everypoint.config.tracking.walk import CompanionOptions, ReadoutOptions, WalkOptions
+from everypoint.config.tracking.walk import WalkOptions
 from everypoint.data.scenes.render import render
 from everypoint.errors import ArtifactError
 from everypoint.motion.files import save_model
@@ -20,12 +20,12 @@ from everypoint.motion.planes.model import PlanesModel
 from everypoint.trackers.base import TrackInputs, track
 from everypoint.trackers.chain import chain_tracks
 from everypoint.trackers.chaining.evidence import Evidence
-from everypoint.trackers.chaining.intervals import walk_tracks
-from everypoint.trackers.quick.flow_chains import track_support_points
-from everypoint.trackers.quick.refinement.steps import refine_tracks
-from everypoint.trackers.quick.refinement.support_points import Later, starts
+from everypoint.trackers.chaining.intervals import chain_flows
+from everypoint.trackers.quick import support_points
 from tests.fakes import cotracker_weights, install_cotracker
 from tests.unit.motion.checkpoints import published
+from tests.unit.trackers.live.scenes import PAN, panning
+from tests.unit.trackers.live.scenes import SIZE as PANNED_SIZE
 from tests.unit.trackers.trained.alltracker_weights import alltracker_weights
 from tests.unit.trackers.trained.pips.weights import pips_weights
 from tests.unit.trackers.worlds import constant_store, exact_store, scene
@@ -70,11 +70,11 @@ def test_chain(flows):
 
 
 @pytest.mark.slow
-def test_walk_with_and_without_features(flows):
-    features = np.random.default_rng(0).normal(size=(FRAMES, 6, 8, 4)).astype(np.float16)
-    for given in (features, None):
-        expected = walk_tracks(Evidence(flows, WalkOptions(), given), QUERIES, FRAMES)
-        equal(run(WalkPreset(), flows=flows, features=given), expected)
+def test_quick_tracks_without_features(tmp_path):
+    frames, flows = panning(FRAMES), constant_store(tmp_path / "pan", FRAMES, PANNED_SIZE, PAN)
+    found = track(WalkPreset(), np.float32([[2, 100, 80]]), TrackInputs(frames, flows))
+    np.testing.assert_allclose(found.tracks[:, 0], (100, 80) + np.arange(-2, 3)[:, None] * PAN, atol=0.2)
+    assert found.visible.all()
 
 
 @pytest.mark.slow
@@ -195,17 +195,18 @@ def long_video(tmp_path_factory):
 
 
 @pytest.mark.slow
-def test_companions_of_a_long_video_are_walked_as_in_one_piece(long_video):
-    options = CompanionOptions(every=3, points=12, span=5)
-    blocks = track_support_points(long_video, 30, options)
+def test_companions_of_a_long_video_are_walked_as_in_one_piece(long_video, monkeypatch):
+    for name, value in {"SUPPORT_EVERY_FRAMES": 3, "SUPPORT_POINTS": 12, "SUPPORT_SPAN_FRAMES": 5}.items():
+        monkeypatch.setattr(support_points, name, value)
+    blocks = support_points.track_support_points(long_video, 30)
     assert len(blocks) == 6
-    queries = starts(long_video.store, 30, options)
-    whole, looks = walk_tracks(long_video, queries, 30), long_video.appearance(queries)
-    alike = whole.visible * looks.likeness(looks.at(queries[:, 0].astype(int), queries[:, 1:]), whole.tracks)
+    queries = support_points.starts(long_video.store, 30, 12)
+    whole, looks = chain_flows(long_video, queries, 30), long_video.appearance(queries)
+    alike = whole.visible * looks.like_queries(whole.tracks)
     column = 0
     for block in blocks:
         frames, count = block.tracks.visible.shape
-        assert frames <= 3 * options.span
+        assert frames <= 15
         part = slice(block.first, block.first + frames), slice(column, column + count)
         shown = whole.visible[part]  # occluded support points have no meaningful position
         equal([block.tracks.visible, block.tracks.tracks[shown]], [shown, whole.tracks[part][shown]])
@@ -219,22 +220,10 @@ def test_companions_of_a_long_video_are_walked_as_in_one_piece(long_video):
 def test_what_is_said_of_some_frames_is_what_is_said_of_all(long_video):
     part = long_video.between(10, 20)
     xy = np.random.default_rng(1).uniform(8, 24, (6, 2)).astype(np.float32)
-    assert part.neighbours(0, 10) == [1, 2, 4]
+    assert part.both_ways(0, 4)
     assert not part.both_ways(0, 3)
     equal(part.step(2, 4, xy), long_video.step(12, 14, xy))
     queries = np.column_stack([np.full(6, 3), xy])
     rows = np.arange(6)
     here, there = part.appearance(queries), long_video.appearance(queries + np.float32([10, 0, 0]))
     equal(here.similarity(rows, xy, 5), there.similarity(rows, xy, 15))
-
-
-def test_points_that_stay_in_sight_need_no_companions(flows):
-    def never():
-        raise AssertionError("companions were followed")
-
-    evidence = Evidence(flows, WalkOptions())
-    walked = walk_tracks(evidence, QUERIES, FRAMES)
-    assert refine_tracks(walked, evidence, QUERIES, ReadoutOptions(), Later(never)).visible.all()
-    walked.visible[2, 0] = False
-    with pytest.raises(AssertionError, match="were followed"):
-        refine_tracks(walked, evidence, QUERIES, ReadoutOptions(recover_support=100), Later(never))

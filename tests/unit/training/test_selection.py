@@ -58,7 +58,7 @@ def test_the_examples_of_quick_have_the_tracker_s_candidates_and_can_be_learned(
     training, xy = script("training.examples"), np.stack([HIT, 0 * HIT + (20, 150)], 1)
     case = training.Case(filmed(HIT), np.insert(xy[0], 0, 0, axis=1), xy, np.ones(xy.shape[:2], bool))
     monkeypatch.setattr(training.videos, "case_of", lambda _: case)
-    monkeypatch.setattr(training, "KEY_FRAME_SOURCES", leave_points_at_rest(monkeypatch))
+    leave_points_at_rest(monkeypatch)
     job = training.Job(tmp_path / "examples.json", "training.examples", share=0.01)
     job.work.mkdir(parents=True)
     training.store_examples(job, "balls.0")

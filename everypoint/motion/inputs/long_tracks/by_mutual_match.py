@@ -13,9 +13,9 @@ from everypoint.base.artifacts.long_tracks import LongTracks
 from everypoint.base.artifacts.stored_tracks import DOUBTFUL
 from everypoint.base.track_arrays import TracksWithError
 from everypoint.geometry import length
+from everypoint.motion.inputs.long_tracks.matcher import FeatureMatcher
 from everypoint.trackers.alignment.appearance import Appearance, FeatureVolume
 from everypoint.trackers.confidence.regression import MODEL_VISIBLE_ABOVE, REDETECTED_CONFIDENCE
-from everypoint.trackers.redetection.matcher import FeatureMatcher
 
 SEARCH_EVERY_FRAMES, MIN_LOST_FRAMES = 3, 8
 MIN_RELATIVE_COSINE = 0.9  # of a match

@@ -21,11 +21,12 @@ from everypoint.correspondences.features.compact import as_features
 from everypoint.correspondences.flow.live import LiveFlows
 from everypoint.correspondences.flow.loaded import LoadedFlows
 from everypoint.geometry import inside_index
+from everypoint.motion.inputs.long_tracks.checks.evidence import CheckedEvidence
 from everypoint.motion.inputs.long_tracks.consensus import Consensus, consensus
 from everypoint.motion.inputs.long_tracks.flows import WindowFlows
 from everypoint.motion.inputs.long_tracks.selected import WindowSelection
 from everypoint.trackers.chaining.evidence import Evidence
-from everypoint.trackers.chaining.intervals import walk_tracks
+from everypoint.trackers.chaining.intervals import chain_flows
 from everypoint.trackers.windows.ranges import sliding_windows
 
 EVERY = 2  # frames between those in which tracks start
@@ -66,7 +67,7 @@ def chained_tracks(
             with progress.item():
                 store, images, direct = next(sources)
                 features = as_features(appearance[followed.start : followed.stop])
-                evidence = Evidence(store, options.chaining, features, images)
+                evidence = CheckedEvidence(store, options.chaining, features, images)
                 queries = start_queries(evidence, followed, windows.own(number), options, random)
                 found = _followed(evidence, queries, len(followed), threads)
                 xy = found.tracks.swapaxes(0, 1)
@@ -85,7 +86,7 @@ def _followed(evidence: Evidence, queries: np.ndarray, frames: int, threads: int
         threads = 1
     parts = np.array_split(queries, min(threads, len(queries)))
     with ThreadPoolExecutor(threads) as pool:
-        found = pool.map(lambda some: walk_tracks(evidence, some, frames, at_once=ROWS_AT_ONCE), parts)
+        found = pool.map(lambda some: chain_flows(evidence, some, frames, at_once=ROWS_AT_ONCE), parts)
         return TrackArrays(*(np.concatenate(of, 1) for of in zip(*found, strict=True)))
 
 

@@ -1,9 +1,8 @@
-"""One pass of the live tracker through the key frames, on the flows and features that are already there."""
+"""A pass of the live tracker through the key frames, on the flows and features that are already there."""
 
 from __future__ import annotations
 
 import functools
-import itertools
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
@@ -11,31 +10,34 @@ from typing import NamedTuple
 import cv2
 import numpy as np
 
-from everypoint.base.array_trees import copied, overwrite
+from everypoint.base.array_trees import copied, overwrite, put
 from everypoint.base.host.threads import ahead
 from everypoint.geometry import Scaling, length, scale_index
 from everypoint.trackers.alignment.patches import warps
 from everypoint.trackers.chaining.cycle import Flows
+from everypoint.trackers.live.cues import margin_of
 from everypoint.trackers.live.descriptors import DescriptorMap, unit
 from everypoint.trackers.live.frames import resized, working_size
-from everypoint.trackers.live.networks import FEATURE_LENGTH, Networks
+from everypoint.trackers.live.networks import FEATURE_LENGTH, load_networks
 from everypoint.trackers.live.points import Points
-from everypoint.trackers.live.revisits import revisit
+from everypoint.trackers.live.revisits import SEARCH_EVERY_FRAMES, revisit
 from everypoint.trackers.live.scene import Observation, overall_motion
 from everypoint.trackers.live.templates import without_shear
 from everypoint.trackers.live.tracker import advance_all
-from everypoint.trackers.quick.flow_chains import flow_threads
 from everypoint.trackers.quick.memory import VIEWS
 from everypoint.trackers.quick.past import KeyPast
+from everypoint.trackers.quick.video import flow_threads
 from everypoint.trackers.revisit.memory import ViewMemory
 from everypoint.trackers.selection.candidates import Candidate
 from everypoint.trackers.track_inputs import TrackInputs, needed
 
-FINE, COARSE = "fine pass", "coarse pass"
-WORKING_SIDES = {FINE: 320, COARSE: 192}
+KIND = "fine pass"  # the name by which the networks know its candidate
+WORKING_SIDE_PX = 320
 GAPS = (4, 16, 8, 16)  # frames that the long flow bridges, one after another
 FEATURE_CHANNELS = 48  # of the whitened features, whose strongest components come last
-MAY_BE_TWIN = "may be twin"  # a cue in long videos, which the networks do not read
+SCALE = f"{KIND} scale"  # a name in the memory
+MAY_BE_TWIN = "may be twin"  # a cue
+FAR_OUTSIDE_PX = 12.0  # of a pass, beyond the edge of the frame
 REGION_VIEWS = 2**32  # numbers of views that are reserved for each step's region
 MAX_ZOOM = 1.3  # from one region to another, beyond which descriptors no longer match
 
@@ -50,66 +52,56 @@ class Passed(NamedTuple):
 
 
 class LivePass:
-    """The live tracker at the working size of one ``kind`` of pass."""
+    """The live tracker in the key frames of some ``inputs``."""
 
-    def __init__(self, kind: str, inputs: TrackInputs, networks: Networks) -> None:
-        self.kind, self._inputs, self._networks = kind, inputs, networks
+    def __init__(self, inputs: TrackInputs) -> None:
+        self._inputs, self._networks = inputs, load_networks()
         self._flows = needed(inputs.flows, "flows")
-        self._size = working_size(self._flows.size, WORKING_SIDES[kind])
-        self.matches_frames = kind == FINE
+        self._size = working_size(self._flows.size, WORKING_SIDE_PX)
 
-    def candidate(
-        self, queries: np.ndarray, track: Candidate, rows: np.ndarray, past: KeyPast | None = None
-    ) -> Candidate:
-        """Follow some ``rows`` of the queries. The others keep to the ``track``, with cues of 0.
+    def candidate(self, past: KeyPast, given: Candidate, rows: np.ndarray) -> Candidate:
+        """Follow some ``rows`` of the points in the step's directions. The others stay as in the ``given`` candidate.
 
-        They are followed both ways in time, but in a step of a long video only in its direction.
+        A lost point is followed only from its saved state.
         """
-        xy, times = track.xy.copy(), range(len(track.xy))
+        xy, times = given.xy.copy(), range(len(given.xy))
         cues = defaultdict[str, np.ndarray](lambda: np.zeros(xy.shape[:2], np.float32))
-        shape = np.tile(np.eye(2, dtype=np.float32), (*xy.shape[:2], 1, 1))
-        if past is None:
-            sweeps = [self._from_queries(queries[rows], order) for order in (times, times[::-1])]
-        else:
-            rows = rows[(past.starts.is_anchored | past.is_current(self.kind))[rows]]
-            sweeps = [self._from_memory(queries[rows], times[:: past.step.direction], past.part(rows))]
-        for t, begun, points, shapes in itertools.chain(*sweeps):
-            at = t, rows[begun]
-            xy[at], shape[at] = scale_index(points.xy, self._size, self._flows.size), shapes
-            for name, values in _cues_of(points).items():
-                cues[name][at] = values
-            if past is not None:
-                cues[MAY_BE_TWIN][at] = points.may_be_twin
-        return Candidate(self.kind, xy, shape, dict(cues))
+        cues |= {name: values.copy() for name, values in (given.cues or {}).items()}
+        shape = (
+            np.tile(np.eye(2, dtype=np.float32), (*xy.shape[:2], 1, 1)) if given.shape is None else given.shape.copy()
+        )
+        rows = rows[(past.starts.is_anchored | past.is_current(KIND))[rows]]
+        for direction in past.step.directions:
+            for t, begun, points, shapes in self._from_memory(times[::direction], past.part(rows)):
+                at = t, rows[begun]
+                xy[at], shape[at] = scale_index(points.xy, self._size, self._flows.size), shapes
+                for name, values in _cues_of(points).items():
+                    cues[name][at] = values
+        return Candidate(KIND, xy, shape, dict(cues))
 
-    def _from_queries(self, queries: np.ndarray, order: range) -> Iterator[Passed]:
-        memory = ViewMemory(self._size) if self.matches_frames else None
-        return self._sweep(queries, order, memory, None, lambda seen, xy, _: Points.start(seen, xy))
-
-    def _from_memory(self, queries: np.ndarray, order: range, past: KeyPast) -> Iterator[Passed]:
+    def _from_memory(self, order: range, past: KeyPast) -> Iterator[Passed]:
         """Continue from the points' saved state, and save it again at the handover.
 
         A point that the pass has skipped or lost starts again at its anchor, and keeps its template and descriptors.
         """
         to_pass = past.to_keys.then(Scaling.between(self._flows.size, self._size))
-        memory = ViewMemory(self._size, past.memory.views) if self.matches_frames else None
+        memory = ViewMemory(self._size, past.memory.views)
         zoom, is_reused = self._reused(to_pass.zoom, past)
-        continues = is_reused & past.start_warps(self.kind, queries)[1]
+        continues = is_reused & past.start_warps(KIND)[1]
 
         def start(seen: Observation, xy: np.ndarray, rows: np.ndarray) -> Points:
             new = Points.start(seen, xy, zoom[rows, None, None] * without_shear(past.starts.shapes[rows]))
-            past.part(rows).load(self.kind, saved := copied(new), is_reused[rows])
+            past.part(rows).load(KIND, saved := copied(new), is_reused[rows])
             saved = saved.scaled(to_pass)
             overwrite(new, new.with_queries_of(saved), is_reused[rows])
             overwrite(new, saved, continues[rows])
             new.may_be_twin[~past.starts.is_anchored[rows]] = True  # wherever a lost point is found
             return new
 
-        places = np.where(continues[:, None], queries, past.key_anchors)
+        places = np.where(continues[:, None], past.key_queries, past.key_anchors)
         for passed in self._sweep(places, order, memory, past, start):
             if passed.t == past.step.handover:
                 _save(
-                    self.kind,
                     passed.points.scaled(to_pass.inverse),
                     to_pass.zoom / zoom[passed.rows],
                     memory,
@@ -123,8 +115,8 @@ class LivePass:
         The pass sees the whole frames at this ``scale``, which differs from region to region. After a large change,
         a point gets a new template and new descriptors, unless it is lost.
         """
-        first_scale, is_saved = np.full(len(past.key_anchors), scale, np.float32), past.has_saved(self.kind)
-        past.load(f"{self.kind} scale", first_scale, is_saved)
+        first_scale, is_saved = np.full(len(past.key_anchors), scale, np.float32), past.has_saved(KIND)
+        past.load(SCALE, first_scale, is_saved)
         zoom = scale / first_scale
         is_reused = is_saved & (~past.starts.is_anchored | (np.abs(np.log(zoom)) < np.log(MAX_ZOOM)))
         return np.where(is_reused, zoom, 1), is_reused
@@ -133,8 +125,8 @@ class LivePass:
         self,
         queries: np.ndarray,
         order: range,
-        memory: ViewMemory | None,
-        past: KeyPast | None,
+        memory: ViewMemory,
+        past: KeyPast,
         start: Callable[[Observation, np.ndarray, np.ndarray], Points],
     ) -> Iterator[Passed]:
         """Yield each frame from the first query on. ``start`` makes the points of some positions and rows."""
@@ -144,22 +136,31 @@ class LivePass:
         steps, threads = range(starts.min(initial=len(order)), len(order)), flow_threads(self._inputs)
         for step, seen in zip(steps, ahead(functools.partial(self._observe, order, past), steps, threads), strict=True):
             if points is not None:
-                advance_all(points, seen, self._networks.choose, threads)
-                if memory:
-                    revisit(points, seen, memory)
+                self._advance(points, seen, threads)
+                revisit(points, seen, memory)
             rows = np.flatnonzero(starts == step)
             if points is None or len(rows):
                 new = start(seen, xy[rows], rows)
                 points, begun = new if points is None else points.joined(new), np.append(begun, rows)
-                if memory:
-                    memory.add(seen.view, seen.detail)
+                memory.add(seen.view, seen.detail)
             yield Passed(order[step], begun, points, points.shape)
 
-    def _observe(self, order: range, past: KeyPast | None, step: int) -> Observation:
+    def _advance(self, points: Points, seen: Observation, threads: int) -> None:
+        """Move the points into a frame. In most frames, those far outside the picture only move with the camera."""
+        is_far = points.is_absent & (margin_of(points.xy, seen.size) < -FAR_OUTSIDE_PX)
+        if seen.t % SEARCH_EVERY_FRAMES == 1 or not is_far.any():  # the matches of the frame before may have found them
+            advance_all(points, seen, self._networks.choose, threads)
+            return
+        points.drift(is_far, seen)
+        if not is_far.all():
+            advance_all(near := points.of(~is_far), seen, self._networks.choose, threads)
+            put(points, ~is_far, near)
+
+    def _observe(self, order: range, past: KeyPast, step: int) -> Observation:
         """The frame ``order[step]``. The tracker counts steps, so it cannot tell that time may run backwards."""
         frames, t, before = self._inputs.frames, order[step], order[max(step - 1, 0)]
-        elapsed = 0 if past is None else past.step.elapsed
-        view_offset = REGION_VIEWS * (1 + elapsed) if past is not None and past.frames.placement.is_region else 0
+        elapsed = past.step.elapsed
+        view_offset = REGION_VIEWS * (1 + elapsed) if past.frames.placement.is_region else 0
         working, detail = resized(np.ascontiguousarray(frames[t]), self._size)
         cells = unit(self._networks.describe(working, detail))
         if self._inputs.features is not None:
@@ -173,14 +174,13 @@ class LivePass:
         return Observation(elapsed + step, *shared, elapsed + far_step, *motion, view_offset)
 
 
-def _save(kind: str, points: Points, first_scale: np.ndarray, memory: ViewMemory | None, past: KeyPast) -> None:
+def _save(points: Points, first_scale: np.ndarray, memory: ViewMemory, past: KeyPast) -> None:
     """Save the points of a pass in the coordinates of the whole frames, with the views that they remember."""
-    past.save(kind, points)
-    past.save(f"{kind} scale", first_scale)
-    past.save_warps(kind, warps(points.xy))
-    if memory:
-        past.save(VIEWS, points.views)
-        past.memory.views |= memory.keypoints(points.views)
+    past.save(KIND, points)
+    past.save(SCALE, first_scale)
+    past.save_warps(KIND, warps(points.xy))
+    past.save(VIEWS, points.views)
+    past.memory.views |= memory.keypoints(points.views)
 
 
 def score_and_confidence(candidate: Candidate) -> tuple[np.ndarray, np.ndarray]:
@@ -198,6 +198,7 @@ def _cues_of(points: Points) -> dict[str, np.ndarray]:
         "error": np.log(0.2 + points.error.clip(max=30)),
         "jump": np.log1p(points.jump / 4),
         "was absent": points.was_absent,
+        MAY_BE_TWIN: points.may_be_twin,
     }
 
 

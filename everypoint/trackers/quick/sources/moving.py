@@ -12,8 +12,7 @@ from everypoint.trackers.confidence.regression import Predictors
 from everypoint.trackers.flight.following import Flights
 from everypoint.trackers.flight.launch import Thing, keeps_colours
 from everypoint.trackers.flight.path import Steps
-from everypoint.trackers.quick.sources.base import Source
-from everypoint.trackers.quick.sources.paths import identity_cues, needs_no_search, rival_of
+from everypoint.trackers.quick.sources.paths import Source, identity_cues, needs_no_search, rival_of
 from everypoint.trackers.rigid.following import SAME_PX
 from everypoint.trackers.selection.candidates import Candidate
 from everypoint.trackers.track_inputs import TrackInputs
@@ -34,7 +33,7 @@ def open_source(inputs: TrackInputs) -> Source:
         is_confirmed &= keeps_colours(inputs.frames, queries, track.xy)  # a template hardly notices a tiny thing leave
         is_asked = inside_index(track.xy, *size) & ~in_query_frames(queries, len(track.xy))
         is_asked &= in_shots_of(queries, inputs.cuts, len(track.xy))
-        rows = np.flatnonzero((is_asked & ~is_confirmed).any(0) & ~needs_no_search(track, inputs.frames))
+        rows = np.flatnonzero((is_asked & ~is_confirmed).any(0) & ~needs_no_search(track, inputs.frames, queries))
         xy, is_found, cues = np.full(track.xy.shape, np.nan), np.zeros_like(is_asked), {}
         is_distinct = np.zeros_like(is_asked)
         if things := flights.things_at(queries[rows], track.xy[:, rows]):

@@ -8,8 +8,7 @@ import numpy as np
 
 from everypoint.config.trackers import AllTrackerPreset
 from everypoint.trackers import base
-from everypoint.trackers.quick.past import KeyPast
-from everypoint.trackers.quick.sources.base import KeySource
+from everypoint.trackers.quick.past import KeyPast, KeySource
 from everypoint.trackers.quick.video import KeyVideo
 from everypoint.trackers.selection.candidates import Candidate, tracked
 
@@ -17,16 +16,14 @@ from everypoint.trackers.selection.candidates import Candidate, tracked
 def open_source(video: KeyVideo) -> KeySource:
     """Load the network."""
     if video.preset.alltracker is None:
-        return lambda queries, others, past=None: []
+        return lambda past, others: []
     trained = base.open_tracker(AllTrackerPreset(**video.preset.alltracker.model_dump()), video.inputs, video.device)
 
-    def propose(queries: np.ndarray, others: Sequence[Candidate], past: KeyPast | None = None) -> list[Candidate]:
-        if past is None:
-            return [tracked("trained", *trained(queries)[:2])]
+    def propose(past: KeyPast, others: Sequence[Candidate]) -> list[Candidate]:
         chosen = past.starts.is_anchored
         track = others[0].part(np.s_[:, chosen])
         # A lost point gets the same candidates whichever others are tracked with it.
         xy, visible = trained(past.key_anchors[chosen])[:2] if chosen.any() else (track.xy, track.visible)
-        return [tracked("trained", xy, visible).deformed(past.starts.shapes[chosen]).among(others[0], chosen)]
+        return [tracked("trained", xy, visible).among(others[0], chosen)]
 
     return propose

@@ -2,30 +2,37 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
+
 import numpy as np
 
 from everypoint.base.track_arrays import before_and_after
 from everypoint.geometry import inside_index, length
 from everypoint.trackers.confidence.regression import Predictors
-from everypoint.trackers.flight.launch import changes_abruptly
+from everypoint.trackers.flight.launch import changes_abruptly, changes_in_middle
 from everypoint.trackers.selection.candidates import Candidate, tracked
 from everypoint.trackers.selection.twins import highest_so_far
+
+# Queries [N, 3] (t, x, y index) and the candidates so far, of which the track is the first -> further ones.
+Source = Callable[[np.ndarray, Sequence[Candidate]], list[Candidate]]
 
 MAX_GAP_FRAMES = 12  # longer gaps count as this
 BORDER_PX = 4  # of a frame, in which too little of a template is left
 
 
-def needs_no_search(track: Candidate, frames: np.ndarray) -> np.ndarray:
-    """The points, bool [N], whose track a template has held for as long as it is inside the frames.
+def needs_no_search(track: Candidate, frames: np.ndarray, queries: np.ndarray) -> np.ndarray:
+    """The points, bool [N], that are easy, or whose track a template has held for as long as it is inside the frames.
 
-    A template hardly notices a tiny thing leave, so the colours under the track must not change abruptly either.
-    No track counts as held between key frames, so all points in view are searched if a video skips frames.
+    A tiny thing can leave unnoticed, so the colours under the track must not change either.
     """
     is_inside = inside_index(track.xy - BORDER_PX, *np.subtract(frames.shape[1:3], 2 * BORDER_PX))
     is_held = is_inside.any(0) & (track.cue("held") | ~is_inside).all(0)
     if is_held.any():
         stays_inside = (is_inside[:-1] & is_inside[1:])[:, is_held]
         is_held[is_held] = ~(changes_abruptly(frames, track.xy[:, is_held]) & stays_inside).any(0)
+    if (rows := track.cue("easy").all(0) & ~is_held).any():
+        has_left = changes_in_middle(frames, queries[rows], track.xy[:, rows]) & is_inside[:, rows]
+        is_held[rows] = ~has_left.any(0)
     return np.asarray(is_held)
 
 

@@ -8,8 +8,7 @@ import numpy as np
 from scipy.ndimage import binary_opening
 
 from everypoint.trackers.alignment.texture import surfaces_of
-from everypoint.trackers.quick.sources.base import Source
-from everypoint.trackers.quick.sources.paths import identity_cues, needs_no_search, rival_of
+from everypoint.trackers.quick.sources.paths import Source, identity_cues, needs_no_search, rival_of
 from everypoint.trackers.rigid.matching import rigid_matches
 from everypoint.trackers.selection.candidates import Candidate
 from everypoint.trackers.selection.twins import on_resting_twin
@@ -25,7 +24,7 @@ def open_source(inputs: TrackInputs) -> Source:
     def propose(queries: np.ndarray, others: Sequence[Candidate]) -> list[Candidate]:
         track = others[0]
         # A template of the flows cannot confirm a spot: it follows the bone behind an X-ray marker.
-        skips_surfaces = needs_no_search(track, inputs.frames)
+        skips_surfaces = needs_no_search(track, inputs.frames, queries)
         matches, is_spot = rigid_matches(inputs.frames, queries, track.xy, track.visible, skips_surfaces)
         is_on_twin = on_resting_twin(inputs.frames, np.nan_to_num(matches.xy), queries, OWN_PX)
         is_withdrawn = binary_opening(is_on_twin, np.ones((TWIN_FRAMES, 1)))

@@ -40,10 +40,9 @@ class SemanticSource:
             return None
         on_keys = TracksWithError(*(of[self._frames.keys.times] for of in found))
         on_keys = on_keys._replace(tracks=self._frames.placement.in_keys(on_keys.tracks))
-        starts = proposal.key_queries if proposal.past is None else proposal.past.key_anchors
+        starts = proposal.points.key_anchors
         rows = self._search.lost(on_keys, starts)
-        if proposal.past is not None:
-            rows = rows[proposal.past.starts.is_anchored[rows]]  # the search takes its examples from there
+        rows = rows[proposal.points.is_anchored[rows]]  # the search takes its examples from there
         lost, key_queries = on_keys.columns(rows), starts[rows]
         has_features = len(rows) > 0 and self._search.provide(lost, key_queries)  # runs DINOv2, the expensive step
         if not has_features:

@@ -71,7 +71,7 @@ def _enumerated(schema: object) -> set[str]:
 @pytest.mark.slow
 def test_the_reference_names_every_key_and_preset():
     text = generate.reference_markdown()
-    for key in ("`frames.max_side`", "### `kind: raft`", "### `kind: planes`", "`boundary_radius`", "### `quick`"):
+    for key in ("`frames.max_side`", "### `kind: raft`", "### `kind: planes`", "`every_frame`", "### `quick`"):
         assert key in text
 
 

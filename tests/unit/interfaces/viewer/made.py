@@ -37,7 +37,7 @@ class Moving(api.Clip):
 
     def __init__(self, *arguments, **options):
         super().__init__(*arguments, **options)
-        self.preparation.open = lambda *_: self._whole
+        self.preparation.open_step = lambda *_: lambda queries, past: self._whole(queries)
 
     @functools.cached_property
     def _whole(self):

@@ -58,7 +58,7 @@ MODEL = {"matches", "optimize", "pseudo_depth", "tracks", "overlay"}
         ("chain", {"cycle_threshold": 1}, {"tracks", "overlay"}),
         ("chain", {"flow": {"quality": "fast"}}, {"tracks", "overlay"}),
         ("chain", {"flow": {"kind": "raft"}}, {"flow", "tracks", "overlay"}),
-        ("quick", {"readout": {"companions": {"every": 4}}}, {"tracks", "overlay"}),
+        ("quick", {"every_frame": True}, {"tracks", "overlay"}),
         ("quick", {"description": "mine"}, set()),
         ("alltracker", {"memory_gib": 2}, set()),
         ("alltracker", {"iterations": 3}, {"tracks", "overlay"}),

@@ -9,9 +9,7 @@ from everypoint.base.track_arrays import TrackArrays
 from everypoint.trackers.alignment.appearance import Appearance
 from everypoint.trackers.alignment.lines import STRIDE, slid
 from everypoint.trackers.alignment.templates import align_templates, wins
-from everypoint.trackers.alignment.texture import surfaces_of
-from everypoint.trackers.quick.refinement.plain import steady
-from everypoint.trackers.quick.refinement.support_points import Block
+from everypoint.trackers.alignment.texture import noise_of, surfaces_of, texture
 
 Y, X = np.indices((200, 240))
 ALONG, ACROSS = np.array([np.sin(0.2), np.cos(0.2)]), np.array([np.cos(0.2), -np.sin(0.2)])
@@ -72,22 +70,6 @@ def test_a_point_stops_before_the_end_of_its_cable_and_one_on_paint_stays():
     np.testing.assert_array_equal(found[1], start[1])
 
 
-@pytest.mark.slow_repeats
-@pytest.mark.parametrize("own", [0, 3], ids=["fixed", "moves across"])
-def test_points_that_slide_along_a_cable_go_back(own):
-    """The camera pans past a picture and a cable. The flows carry the points along the cable by 9 px per frame."""
-    pan, t = np.array([2, 1]), np.arange(6)[:, None, None]
-    picture = np.kron(np.random.default_rng(1).uniform(40, 220, (40, 10)), np.ones((4, 4)))
-    frames = np.stack([cable(MIDDLE + n * (pan + own * ACROSS)) for n in range(6)])
-    for n, frame in enumerate(frames):
-        frame[10 + n : 170 + n, 10 + 2 * n : 50 + 2 * n] = picture
-    true = MIDDLE + np.array([[-40], [0], [20]]) * ALONG + t * (pan + own * ACROSS)
-    companions = seen(np.mgrid[16:48:8, 16:168:8].reshape(2, -1).T + t * pan)
-    images, queries = np.stack([filmed(of, n) for n, of in enumerate(frames)]), np.column_stack([[0] * 3, true[0]])
-    found = steady(seen(true + 9 * t * ALONG), images, queries, [Block(0, companions)])
-    np.testing.assert_allclose(found.tracks, true, atol=0.5)
-
-
 def test_a_patch_that_slides_along_an_edge_does_not_take_the_track_with_it():
     frames, queries = np.stack([filmed(cable(), n) for n in range(3)]), np.float32([[0, *MIDDLE]])
     found = seen(np.tile(MIDDLE, (3, 1, 1)))
@@ -96,3 +78,12 @@ def test_a_patch_that_slides_along_an_edge_does_not_take_the_track_with_it():
     held.deviation[:] = 0.1  # as jags make it seem
     assert wins(held, found, Appearance(None, queries))[1:].all()
     assert not wins(held, found, Appearance(None, queries), surfaces_of(frames, queries).plain)[1:].any()
+
+
+def test_texture_is_measured_against_the_noise():
+    grey = np.random.default_rng(1).normal(128, 3, (160, 160)).astype(np.float32)
+    grey[:, 80:] += 60 * (np.indices((160, 80)) // 4 % 2).sum(0) % 120
+    noise = noise_of(grey)
+    assert 2.4 < noise < 3.3
+    assert texture(grey, noise, 21)[:, :65].max() < 1
+    assert texture(grey, noise, 21)[:, 95:].min() > 10

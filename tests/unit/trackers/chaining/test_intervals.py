@@ -11,7 +11,7 @@ from everypoint.config.tracking.walk import WalkOptions
 from everypoint.trackers.alignment.appearance import ALIKE_COSINE, Appearance, FeatureVolume
 from everypoint.trackers.chain import chain_tracks
 from everypoint.trackers.chaining.evidence import Evidence
-from everypoint.trackers.chaining.intervals import consistent, walk_tracks
+from everypoint.trackers.chaining.intervals import chain_flows, consistent
 from tests.unit.trackers.worlds import constant_store, exact_store, object_features, queries_of, scene, truth_of
 
 OPTIONS = WalkOptions(  # the tuned defaults are not what is tested here
@@ -55,7 +55,7 @@ def scores(found, tracks: np.ndarray, visible: np.ndarray, queries: np.ndarray) 
 def test_is_better_than_chain_where_points_are_hidden_in_between(made, store, queries):
     tracks, visible = truth_of(made, queries)
     plain = scores(chain_tracks(store, queries, FRAMES, OPTIONS.cycle_threshold), tracks, visible, queries)
-    multi = scores(walk_tracks(Evidence(store, OPTIONS), queries, FRAMES), tracks, visible, queries)
+    multi = scores(chain_flows(Evidence(store, OPTIONS), queries, FRAMES), tracks, visible, queries)
     assert multi[0] >= plain[0]
     assert multi[1] > plain[1]
     assert multi[0] > 0.9
@@ -67,7 +67,7 @@ def test_sees_a_point_again_that_chain_has_lost(made, store, queries):
     tracks, visible = truth_of(made, queries)
     plain = chain_tracks(store, queries, FRAMES, OPTIONS.cycle_threshold)
     every_gap = OPTIONS.model_copy(update={"intervals": tuple(range(1, FRAMES))})
-    multi = walk_tracks(Evidence(store, every_gap), queries, FRAMES)
+    multi = chain_flows(Evidence(store, every_gap), queries, FRAMES)
     again = reappearing(visible, queries)
     assert again.sum() >= 10
     lost = again & ~plain.visible
@@ -94,7 +94,7 @@ def test_with_gap_1_alone_it_is_chain(made, store, queries):
     options = OPTIONS.model_copy(update={"intervals": (1,)})
     plain, multi = (
         chain_tracks(store, queries, FRAMES, options.cycle_threshold),
-        walk_tracks(Evidence(store, options), queries, FRAMES),
+        chain_flows(Evidence(store, options), queries, FRAMES),
     )
     np.testing.assert_array_equal(multi.visible, plain.visible)
     np.testing.assert_allclose(multi.tracks, plain.tracks, atol=1e-5)
@@ -102,7 +102,7 @@ def test_with_gap_1_alone_it_is_chain(made, store, queries):
 
 @pytest.mark.slow
 def test_a_store_without_some_intervals_is_enough(made, queries, tmp_path):
-    found = walk_tracks(Evidence(exact_store(made, tmp_path / "flow", gaps=(1, 4)), OPTIONS), queries, FRAMES)
+    found = chain_flows(Evidence(exact_store(made, tmp_path / "flow", gaps=(1, 4)), OPTIONS), queries, FRAMES)
     tracks, visible = truth_of(made, queries)
     assert scores(found, tracks, visible, queries)[0] > 0.85
 
@@ -124,7 +124,7 @@ def test_the_cheapest_way_is_taken(tmp_path):
     start = np.array([[0, 4.0, 4.0]], np.float32)
     for cost, expected in ((0.0, 10.0), (0.1, 11.0)):  # without a cost of steps the two short ones win
         options = OPTIONS.model_copy(update={"step_cost": max(cost, 1e-6), "intervals": (1, 2)})
-        found = walk_tracks(Evidence(store, options), start, 3)
+        found = chain_flows(Evidence(store, options), start, 3)
         assert found.tracks[2, 0, 0] == pytest.approx(expected, abs=0.02)
         assert found.visible.all()
 
@@ -143,7 +143,7 @@ def test_among_hidden_arrivals_the_cheapest_counts_to_the_last_digit(tmp_path):
         writer.write(i, targets, flows)
     writer.publish()
     options = OPTIONS.model_copy(update={"step_cost": 0.01, "intervals": (1, 2)})
-    found = walk_tracks(Evidence(FlowStore([tmp_path / "flow"]), options), np.array([[0, 4.0, 4.0]], np.float32), 3)
+    found = chain_flows(Evidence(FlowStore([tmp_path / "flow"]), options), np.array([[0, 4.0, 4.0]], np.float32), 3)
     assert not found.visible[2, 0]
     assert found.tracks[2, 0, 0] == pytest.approx(13.0, abs=0.02)  # one long step costs 0.01 less than two
 
@@ -152,7 +152,7 @@ def test_among_hidden_arrivals_the_cheapest_counts_to_the_last_digit(tmp_path):
 @pytest.mark.parametrize("t0", [0, 5, 11])
 def test_goes_both_ways_from_any_frame(tmp_path, t0):
     store = constant_store(tmp_path / "flow", FRAMES, (40, 48), (1.5, -1.0))
-    found = walk_tracks(Evidence(store, OPTIONS), np.array([[t0, 20.25, 18.5]], np.float32), FRAMES)
+    found = chain_flows(Evidence(store, OPTIONS), np.array([[t0, 20.25, 18.5]], np.float32), FRAMES)
     expected = np.array([[20.25 + 1.5 * (t - t0), 18.5 - (t - t0)] for t in range(FRAMES)])
     np.testing.assert_allclose(found.tracks[:, 0], expected, atol=1e-4)
     np.testing.assert_array_equal(found.visible[:, 0], ((expected >= 0) & (expected <= [47, 39])).all(1))
@@ -164,7 +164,7 @@ def test_flows_that_are_no_numbers_leave_finite_tracks(tmp_path):
         targets = [j for j in range(4) if j != i]
         writer.write(i, targets, np.full((3, *size, 2), np.nan, np.float32))
     writer.publish()
-    found = walk_tracks(Evidence(FlowStore([tmp_path / "flow"]), OPTIONS), np.array([[1, 4.0, 4.0]], np.float32), 4)
+    found = chain_flows(Evidence(FlowStore([tmp_path / "flow"]), OPTIONS), np.array([[1, 4.0, 4.0]], np.float32), 4)
     assert np.isfinite(found.tracks).all()
     assert np.isfinite(found.confidence).all()
     assert found.visible[:, 0].tolist() == [False, True, False, False]
@@ -172,7 +172,7 @@ def test_flows_that_are_no_numbers_leave_finite_tracks(tmp_path):
 
 @pytest.mark.slow
 def test_no_queries(store):
-    found = walk_tracks(Evidence(store, OPTIONS), np.empty((0, 3), np.float32), FRAMES)
+    found = chain_flows(Evidence(store, OPTIONS), np.empty((0, 3), np.float32), FRAMES)
     assert (found.tracks.shape, found.visible.shape) == ((FRAMES, 0, 2), (FRAMES, 0))
 
 
@@ -188,9 +188,9 @@ def drifting_store(folder, made) -> FlowStore:
 def test_appearance_stops_a_drift_onto_another_surface(made, queries, tmp_path):
     store = drifting_store(tmp_path / "flow", made)
     features = object_features(made)
-    blind = walk_tracks(Evidence(store, OPTIONS), queries, FRAMES)
+    blind = chain_flows(Evidence(store, OPTIONS), queries, FRAMES)
     strict = OPTIONS.model_copy(update={"step_appearance_threshold": 1.1})  # like the query or not at all
-    seeing = walk_tracks(Evidence(store, strict, features), queries, FRAMES)
+    seeing = chain_flows(Evidence(store, strict, features), queries, FRAMES)
     assert blind.visible.all()  # the cycle check has nothing to say
     rows = np.arange(len(queries))
     own = features[queries[:, 0].astype(int), np.rint(queries[:, 2]).astype(int), np.rint(queries[:, 1]).astype(int)]
@@ -214,7 +214,7 @@ def whole_cell(features: np.ndarray, xy: np.ndarray) -> np.ndarray:
 @pytest.mark.slow
 def test_appearance_with_true_flows_does_no_harm(made, store, queries):
     tracks, visible = truth_of(made, queries)
-    found = walk_tracks(Evidence(store, OPTIONS, object_features(made)), queries, FRAMES)
+    found = chain_flows(Evidence(store, OPTIONS, object_features(made)), queries, FRAMES)
     within, right = scores(found, tracks, visible, queries)
     assert within > 0.85
     assert right > 0.9

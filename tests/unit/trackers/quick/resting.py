@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import numpy as np
 
 from everypoint.trackers.alignment.templates import align_templates
-from everypoint.trackers.quick import quick_and_best
+from everypoint.trackers.quick import step_tracker
 from everypoint.trackers.selection.candidates import Candidate, at_rest, by_templates, tracked
 
 
@@ -13,7 +13,8 @@ def leave_points_at_rest(monkeypatch):
     """Replace the sources of the key frames by one whose tracks stay at their queries, and are called visible."""
 
     def open_source(video):
-        def propose(queries, *_):
+        def propose(past, _):
+            queries = past.key_queries
             xy = np.array(at_rest(queries, len(video.inputs.frames)).xy)
             visible = np.ones(xy.shape[:2], bool)
             track = tracked("track", xy, visible).with_cues({"exact": ~visible, "held": ~visible})
@@ -22,6 +23,5 @@ def leave_points_at_rest(monkeypatch):
 
         return propose
 
-    sources = (SimpleNamespace(open_source=open_source),)
-    monkeypatch.setattr(quick_and_best, "KEY_FRAME_SOURCES", sources)
-    return sources
+    monkeypatch.setattr(step_tracker, "CHEAP_SOURCES", (SimpleNamespace(open_source=open_source),))
+    monkeypatch.setattr(step_tracker, "EXPENSIVE_SOURCES", ())

@@ -9,9 +9,10 @@ from everypoint.base.artifacts.points import Corrections
 from everypoint.base.track_arrays import TracksWithError
 from everypoint.correspondences.features.resnet import Trunk
 from everypoint.correspondences.flow.key_motion import KeyMotion
-from everypoint.trackers.quick.between_keys import WindowKeys
+from everypoint.trackers.quick.between_keys import UNCONFIRMED_CONFIDENCE, WindowKeys
 from everypoint.trackers.quick.preparation import WHITENED_FRAMES
 from everypoint.trackers.quick.video import AllFrames
+from everypoint.trackers.selection import candidates
 from everypoint.trackers.selection.candidates import Candidate
 from everypoint.trackers.track_inputs import TrackInputs
 from tests.unit.correspondences.features.test_resnet import random_resnet
@@ -34,6 +35,17 @@ def with_keys(frames, scanned):
     return AllFrames.of(TrackInputs(frames))._replace(keys=keys)
 
 
+def extended(frames, follow, queries):
+    """The tracks in all frames, given a tracker of the key frames."""
+    key_queries, is_confirmed = frames.on_key_frames(queries)
+    found = follow(key_queries)
+    extension = frames.extend([candidates.tracked("track", found.tracks, found.visible)], queries)
+    confidence = extension.spread(found.confidence)[0] * ~extension.is_covered[0]
+    confidence[:, ~is_confirmed] = confidence[:, ~is_confirmed].clip(max=UNCONFIRMED_CONFIDENCE)
+    error = np.full_like(confidence, np.nan)
+    return TracksWithError(extension.xy[0], extension.shows(found.visible), confidence, error)
+
+
 def tracked(frames, shifts, hidden_from=99, scanned=None):
     """The tracks of the queries, given exact ones in the key frames."""
 
@@ -41,7 +53,7 @@ def tracked(frames, shifts, hidden_from=99, scanned=None):
         visible = np.tile(hidden_from > KEYS[:, None], len(queries))
         return TracksWithError(truth(shifts[KEYS], queries), visible, 0.9 * visible, 0.5 * visible)
 
-    return with_keys(frames, frames if scanned is None else scanned).filled(exact, QUERIES)
+    return extended(with_keys(frames, frames if scanned is None else scanned), exact, QUERIES)
 
 
 @pytest.mark.slow
@@ -94,7 +106,7 @@ def test_a_bounce_that_is_lost_at_its_query_leaves_the_key_frames_as_they_are():
         shown = np.ones((len(KEYS), 1))
         return TracksWithError(shown[..., None] * (60, 64), shown > 0, shown, shown)
 
-    found = with_keys(frames, still).filled(exact, np.float32([(9, 75, 64)]))
+    found = extended(with_keys(frames, still), exact, np.float32([(9, 75, 64)]))
     assert (found.tracks[KEYS] == (60, 64)).all()
 
 
@@ -157,8 +169,8 @@ def test_the_tracks_do_not_depend_on_the_number_of_threads(options, monkeypatch)
     """The pieces of work are so small that each step has several."""
     monkeypatch.setattr("everypoint.trackers.quick.rating.POSITIONS_AT_ONCE", 1)
     monkeypatch.setattr("everypoint.trackers.live.tracker.POINTS_PER_STEP", 2)
-    monkeypatch.setattr("everypoint.trackers.quick.sources.live_passes.UNSURE_SHARE", -1)
-    options = options | {"readout": {"companions": {"points": 200, "span": 4}}}
+    monkeypatch.setattr("everypoint.trackers.quick.step_tracker.MAX_UNSURE_SHARE", -1)
+    monkeypatch.setattr("everypoint.trackers.quick.support_points.SUPPORT_SPAN_FRAMES", 4)
     frames, found = panned(0.3 * np.arange(48)), []
     for threads in (1, 3):
         monkeypatch.setattr("everypoint.pipeline.clip.clip.processors", lambda count=threads: count)

@@ -28,17 +28,12 @@ def test_frames_are_enlarged_as_they_are_read():
 
 
 @pytest.mark.slow
-def test_points_of_a_small_video_are_followed_more_exactly(monkeypatch):
+def test_points_of_a_small_video_are_followed_in_enlarged_frames_and_returned_in_its_own_pixels():
     made = preset("rotation", size=(96, 128), frames=8)
     queries = sample_points(made, 100, seed=0, margin=3.0).astype(np.float32)
     truth, visible = ground_truth(made, queries)
-
-    def error() -> float:
-        images, meta = read_array(render(made), FramesOptions(), 25.0)
-        clip = ClipTracker(TrackInputs(images), meta, WalkPreset(), "walk")
-        away = np.linalg.norm(clip.track(queries, [str(n) for n in range(100)]).xy - truth, axis=-1)
-        return float(np.median(away[visible]))
-
-    large = error()
-    monkeypatch.setattr(WalkPreset, "tracked_size", lambda _, size: size)
-    assert large < 0.5 * error()  # 0.09 and 0.34 px
+    images, meta = read_array(render(made), FramesOptions(), 25.0)
+    clip = ClipTracker(TrackInputs(images), meta, WalkPreset(), "walk")
+    away = np.linalg.norm(clip.track(queries, [str(n) for n in range(100)]).xy - truth, axis=-1)
+    assert clip.preparation.images.shape[1:3] == (288, 384)
+    assert np.median(away[visible]) < 0.05  # half a pixel of the enlarged frames would be 0.17 px

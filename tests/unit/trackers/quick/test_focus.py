@@ -10,6 +10,7 @@ from everypoint.base.track_arrays import TrackArrays, TracksWithError
 from everypoint.trackers.base import TrackInputs
 from everypoint.trackers.flight.launch import keeps_colours
 from everypoint.trackers.quick.focus import Focused
+from everypoint.trackers.quick.step_tracker import in_one_step
 from everypoint.trackers.quick.steps import Steps
 from everypoint.trackers.quick.sweeper import QuickSweeper
 from everypoint.trackers.quick.video import AllFrames, Placement
@@ -44,12 +45,13 @@ class Opened(list):
 
         return follow
 
-    def focused(self, inputs: TrackInputs) -> Focused:
-        return Focused(inputs, self.open, lambda: self.open(inputs))
+    def focused(self, inputs: TrackInputs):
+        return in_one_step(Focused(inputs, self.open, lambda: self.open(inputs)), AllFrames.of(inputs))
 
     def in_a_step(self, frames: np.ndarray):
         """The tracker of frames that are the first step of a sweep."""
-        focused, video = self.focused(inputs := TrackInputs(frames)), AllFrames.of(inputs)
+        inputs = TrackInputs(frames)
+        focused, video = Focused(inputs, self.open, lambda: self.open(inputs)), AllFrames.of(inputs)
 
         def follow(queries: np.ndarray) -> TracksWithError:
             sweep, found = Sweep.of(queries, 1, len(frames)), []
@@ -132,7 +134,8 @@ def test_a_region_has_its_part_of_the_objects():
     frames, regions = spots(PATH), []
     labels = (frames[:, 1::4, 1::4, 0] > 100).astype(np.uint8)
     inputs = TrackInputs(frames, labels=lambda some: labels[some])
-    Focused(inputs, lambda cut, *more: regions.append(cut) or Opened().open(cut, *more), None)(QUERY)
+    focused = Focused(inputs, lambda cut, *more: regions.append(cut) or Opened().open(cut, *more), None)
+    in_one_step(focused, AllFrames.of(inputs))(QUERY)
     images = regions[0].frames[..., 0] > 100, regions[0].labels(range(FRAMES))
     in_frames, in_labels = (np.argwhere(of[-1]).mean(0) / of.shape[1:] for of in images)
     np.testing.assert_allclose(in_labels, in_frames, atol=0.03)  # a cell of the labels

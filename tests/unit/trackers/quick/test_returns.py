@@ -11,8 +11,7 @@ from tests.unit.trackers.live.scenes import returning
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("patches", [True, False])
-def test_points_are_tracked_again_when_the_camera_turns_back(patches):
+def test_points_are_tracked_again_when_the_camera_turns_back():
     """With ResNet's published weights: flows alone lose what leaves the frame."""
     cached("resnet18")
     h, w = 128, 192
@@ -22,8 +21,7 @@ def test_points_are_tracked_again_when_the_camera_turns_back(patches):
     picture = cv2.resize(noise, (640, h), interpolation=cv2.INTER_CUBIC)
     images = np.stack([picture[:, x : x + w] for x in left])
     queries = np.float32([[0, x, y] for x in (40, 90, 140) for y in (40, 80)])
-    options = {"readout": {"companions": {"every": 0}}, "patches": patches}
-    found = everypoint.track(images, queries, on_cut="ignore", options=options)
+    found = everypoint.track(images, queries, on_cut="ignore")
     assert found.visible[20:29].mean() < 0.05
     np.testing.assert_allclose(found.xy[-1], queries[:, 1:], atol=0.5)
     assert found.visible[-1].all()

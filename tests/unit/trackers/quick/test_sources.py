@@ -12,15 +12,15 @@ from everypoint.correspondences.flow.live import LiveFlows
 from everypoint.correspondences.flow.pairs import plan_pairs
 from everypoint.geometry import length
 from everypoint.trackers.base import open_tracker
-from everypoint.trackers.live.networks import load_networks
-from everypoint.trackers.quick import quick_and_best
+from everypoint.trackers.quick import step_tracker
+from everypoint.trackers.quick.past import KeyPast, Past
 from everypoint.trackers.quick.rating import Rater
 from everypoint.trackers.quick.sources import moving, rigid
-from everypoint.trackers.quick.sources.base import propose
-from everypoint.trackers.quick.sources.live_passes import LivePass, doubtful_jumps, needs_pass
+from everypoint.trackers.quick.sources.live_pass import LivePass
 from everypoint.trackers.quick.sources.paths import needs_no_search
 from everypoint.trackers.quick.sources.semantic import SemanticSource
-from everypoint.trackers.selection.candidates import Candidate, tracked
+from everypoint.trackers.quick.video import AllFrames, KeyVideo
+from everypoint.trackers.selection.candidates import tracked
 from everypoint.trackers.selection.decision import ABSENT, RatedCandidates
 from everypoint.trackers.selection.network import WEIGHTS, load_network
 from everypoint.trackers.track_inputs import TrackInputs
@@ -30,8 +30,8 @@ from tests.unit.trackers.quick.resting import leave_points_at_rest
 
 
 def selected(frames, queries, **inputs):
-    """The tracks of quick, with colours as its features and without support points."""
-    preset = load_preset("quick", {"quick": {"flow": {"gaps": [1, 2]}, "readout": {"companions": {"every": 0}}}})
+    """The tracks of quick, with colours as its features."""
+    preset = load_preset("quick", {"quick": {"flow": {"gaps": [1, 2]}}})
     flows = LiveFlows(frames, preset.flow, plan_pairs(len(frames), preset.flow.gaps))
     inputs = TrackInputs(frames, flows, features=np.float16(frames[:, 4::8, 4::8]) - 128, **inputs)
     found = open_tracker(preset, inputs)(np.float32(queries) - np.float32([0, 0.5, 0.5]))
@@ -90,25 +90,29 @@ def test_a_hidden_ball_is_not_confidently_placed_on_its_resting_twin():
     assert found.confidence[19:].max() < 0.7
 
 
-def test_a_pass_follows_its_rows_both_ways_and_leaves_the_others_on_the_track():
+def test_a_pass_follows_its_rows_both_ways_and_leaves_the_others():
     frames, queries = panning(7), np.float32([[3, 100, 80], [0, 60, 60], [6, 150, 120]])
     flows = LiveFlows(frames, Dis(), plan_pairs(7, (1, 2)))
     inputs = TrackInputs(frames, flows, features=np.float16(frames[:, 2::4, 2::4]) - 128)
-    track = tracked("track", np.tile(queries[:, 1:], (7, 1, 1)), np.ones((7, 3), bool))
-    found = LivePass("coarse pass", inputs, load_networks()).candidate(queries, track, np.array([0, 2]))
+    every, video = AllFrames.of(inputs), KeyVideo.of(load_preset("quick"), inputs, "cpu")
+    past = KeyPast.of(Past.empty(every, queries), every, video, queries)
+    found = LivePass(inputs).candidate(past, past.live_pass, np.array([0, 2]))
     steps = (np.arange(7)[:, None] - queries[:, 0]) * [1, 0, 1]
     np.testing.assert_allclose(found.xy, queries[:, 1:] + steps[..., None] * PAN, atol=1)
     assert (found.cue("followed") == [1, 0, 1]).all()
-    assert needs_pass(track, [found], SIZE).tolist() == [True, False, True]
 
 
-def test_a_jump_of_one_pass_is_doubted_unless_the_other_pass_agrees():
-    frames, queries = panning(3), np.float32([[0, 60, 60], [0, 100, 80]])
-    xy, jump = np.tile(queries[:, 1:], (2, 3, 1, 1)), np.zeros((2, 3, 2))
-    xy[0, 2], xy[1, 2, 1], jump[0, 2] = 140, 140, 2
-    one, other = (Candidate("pass", xy[k], cues={"jump": jump[k]}) for k in range(2))
-    assert np.argwhere(doubtful_jumps(one, other, frames, queries)).tolist() == [[2, 0]]
-    assert not doubtful_jumps(other, one, frames, queries).any()
+def test_only_a_difficult_point_gets_the_pass_and_its_track_is_the_same_alone(monkeypatch):
+    frames, passed, candidate = panning(8), [], LivePass.candidate
+    frames[3:, 40:80, 40:80] = 128  # covers the first point
+    monkeypatch.setattr(LivePass, "candidate", lambda *given: passed.append(given[1].queries) or candidate(*given))
+    queries = [(0, 60, 60), (0, 150, 120), (0, 170, 90)]
+    found = selected(frames, queries)
+    np.testing.assert_array_equal(passed, [[(0, 59.5, 59.5)]])
+    np.testing.assert_allclose(found.tracks[:, 1], (150, 120) + np.arange(8)[:, None] * PAN, atol=0.2)
+    assert found.visible[:, 1:].all()
+    for number in range(2):
+        np.testing.assert_allclose(selected(frames, [queries[number]]).tracks[:, 0], found.tracks[:, number], atol=1e-3)
 
 
 def track_of(xy, *, visible=True, held=False):
@@ -121,7 +125,7 @@ def test_a_point_is_settled_if_it_is_held_in_all_frames_that_show_it():
     leaving = np.where(np.array(PAN) > 0, np.subtract(SIZE[::-1], 8), 8)
     track = track_of(np.float32([(90, 80), (120, 90), leaving] + np.arange(8)[:, None, None] * PAN), held=True)
     track.cue("held")[-1, 1:] = False
-    assert needs_no_search(track, frames).tolist() == [True, False, True]
+    assert needs_no_search(track, frames, np.insert(track.xy[0], 0, 0, axis=1)).tolist() == [True, False, True]
 
 
 def test_a_settled_point_gets_no_rigid_template():
@@ -149,8 +153,9 @@ def test_a_template_does_not_follow_a_track_that_jumps_to_the_next_of_equal_thin
 def test_the_weights_know_exactly_the_cues_of_the_sources_of_every_frame():
     queries = np.float32([[0, *LEVEL[0]]])
     track = track_of(np.tile(queries[:, 1:], (FRAMES, 1, 1)), visible=False)
-    sources = [source.open_source(TrackInputs(filmed(LEVEL))) for source in quick_and_best.EVERY_FRAME_SOURCES]
-    _, *found = propose(sources, queries, [track])
+    sources = [source.open_source(TrackInputs(filmed(LEVEL))) for source in step_tracker.EVERY_FRAME_SOURCES]
+    found = sources[0](queries, [track])
+    found += sources[1](queries, [track, *found])
     known = {name for name in load_network(WEIGHTS).names if name.startswith(("rigid: ", "moving: "))}
     assert {f"{of.kind}: {name}" for of in found for name in of.cues} == known
 

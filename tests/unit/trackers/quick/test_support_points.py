@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import numpy as np
 import pytest
 
 from everypoint.base.artifacts.flows import FlowShardWriter, FlowStore
 from everypoint.base.track_arrays import TrackArrays
-from everypoint.config.tracking.walk import CompanionOptions
-from everypoint.trackers.quick.refinement.coherent_neighbours import places_by_neighbours
-from everypoint.trackers.quick.refinement.steps import Proposal
-from everypoint.trackers.quick.refinement.support_points import Block, starts
+from everypoint.trackers.quick.neighbours import affine_tracks
+from everypoint.trackers.quick.support_points import Block, starts
 
-OPTIONS = CompanionOptions(every=4, points=40)
+POINTS = 40
 FRAMES, RADIUS = 12, 30.0
 DRIFT = np.array([2.0, -1.0])
 
@@ -37,9 +37,9 @@ def hidden_point(frames: slice) -> TrackArrays:
     return found
 
 
-def propose(found: TrackArrays, companions: list[Block]) -> Proposal:
-    xy = places_by_neighbours(found.tracks, found.visible, ~found.visible, companions, RADIUS)
-    return Proposal(xy, np.isfinite(xy[..., 0]))
+def propose(found: TrackArrays, companions: list[Block], t: int = 3) -> SimpleNamespace:
+    xy = affine_tracks(found, np.insert(found.tracks[t], 0, t, axis=1), companions, RADIUS)[0]
+    return SimpleNamespace(xy=xy, known=np.isfinite(xy[..., 0]))
 
 
 def joined(*parts: TrackArrays) -> TrackArrays:
@@ -52,7 +52,6 @@ def test_a_hidden_point_goes_with_its_surroundings(frames):
     found = propose(hidden_point(frames), [Block(0, companions)])
     truth = tracks_of(np.array([[50.0, 50.0]]), DRIFT).tracks
     assert found.known[frames].all()
-    assert found.known.sum() == len(range(FRAMES)[frames])  # visible points are not asked about
     np.testing.assert_allclose(found.xy[frames], truth[frames], atol=1e-3)
 
 
@@ -80,14 +79,6 @@ def test_nothing_is_known_without_neighbours(count, away):
     assert not propose(hidden_point(slice(4, 8)), [Block(0, companions)]).known.any()
 
 
-def test_the_nearer_side_of_a_gap_counts():
-    point = hidden_point(slice(4, 8))
-    point.tracks[8:] += 4  # it comes back displaced
-    found = propose(point, [Block(0, tracks_of(group((50, 50), 12), DRIFT))])
-    truth = tracks_of(np.array([[50.0, 50.0]]), DRIFT).tracks
-    np.testing.assert_allclose(found.xy[4:8, 0, 0] - truth[4:8, 0, 0], [0, 0, 4, 4], atol=1e-3)
-
-
 def test_companions_start_everywhere_and_where_things_move(tmp_path):
     size, frames = (64, 96), 9
     flow = np.full((*size, 2), 2.0, np.float32)
@@ -97,10 +88,10 @@ def test_companions_start_everywhere_and_where_things_move(tmp_path):
         targets = [s for s in (t - 1, t + 1) if 0 <= s < frames]
         writer.write(t, targets, np.stack([flow * (s - t) for s in targets]))
     writer.publish()
-    found = starts(FlowStore([tmp_path / "flow"]), frames, OPTIONS)
-    assert set(found[:, 0]) == {0.0, 4.0, 8.0}
+    found = starts(FlowStore([tmp_path / "flow"]), frames, POINTS)
+    assert set(found[:, 0]) == {0.0, 8.0}
     first = found[found[:, 0] == 0]
-    assert len(first) <= OPTIONS.points
+    assert len(first) <= POINTS
     on_object = (first[:, 1] >= 24) & (first[:, 1] < 56) & (first[:, 2] >= 16) & (first[:, 2] < 40)
     assert on_object.sum() >= 12  # all of its cells, an eighth of the frame
     assert (~on_object).sum() >= 15
@@ -111,7 +102,7 @@ def test_no_companion_starts_without_flows(tmp_path):
     writer = FlowShardWriter(tmp_path / "flow", "made", (16, 16))
     writer.write(0, [5], np.zeros((1, 16, 16, 2), np.float32))
     writer.publish()
-    assert starts(FlowStore([tmp_path / "flow"]), 6, OPTIONS).shape == (0, 3)
+    assert starts(FlowStore([tmp_path / "flow"]), 6, POINTS).shape == (0, 3)
 
 
 def test_blocks_say_what_their_companions_say_together():

@@ -15,7 +15,7 @@ from everypoint.correspondences import spill
 from everypoint.correspondences.features import compact
 from everypoint.correspondences.flow.dis import DisSession
 from everypoint.trackers.clip import ClipTracker
-from everypoint.trackers.quick.quick_and_best import FlowTracker
+from everypoint.trackers.quick.step_tracker import StepTracker
 from everypoint.trackers.sweep import checkpoint
 from everypoint.trackers.track_inputs import TrackInputs
 from tests.shared import cached
@@ -67,14 +67,14 @@ def test_no_flows_are_computed_while_template_alignment_is_certain(options, monk
 
 def test_an_error_at_the_start_of_a_step_is_not_carried_on(options, monkeypatch):
     """The next step would follow the wrong place if it took its templates from there."""
-    track = FlowTracker.track
+    track = StepTracker.track
 
     def off_in_the_first_step(tracker, queries, past):
         found = track(tracker, queries, past)
         found.tracks[..., 0] += 3.5 * past.starts.is_new
         return found
 
-    monkeypatch.setattr(FlowTracker, "track", off_in_the_first_step)
+    monkeypatch.setattr(StepTracker, "track", off_in_the_first_step)
     found = everypoint.track(panning(24), [(0, 150, 100)], options=options | {"focus": False}, on_cut="ignore")
     error = np.linalg.norm(found.xy[:, 0] - ((150, 100) + np.arange(24)[:, None] * PAN), axis=-1)
     assert error[1:8].min() > 1
@@ -110,7 +110,7 @@ def test_a_second_core_prepares_the_next_step(options, monkeypatch):
 
 def test_the_tracks_do_not_depend_on_the_size_of_the_blocks_of_points(options, monkeypatch):
     xy, visible, *_ = tracked(tracker_of(returning()[0], options))
-    monkeypatch.setattr("everypoint.trackers.quick.quick_and_best.POSITIONS_AT_ONCE", 1)
+    monkeypatch.setattr("everypoint.trackers.quick.step_tracker.POSITIONS_AT_ONCE", 1)
     monkeypatch.setattr("everypoint.trackers.quick.tracker.POINTS_PER_SWEEP", 2)
     found = tracked(tracker_of(returning()[0], options))
     np.testing.assert_array_equal(found[1], visible)
@@ -120,7 +120,7 @@ def test_the_tracks_do_not_depend_on_the_size_of_the_blocks_of_points(options, m
 @pytest.mark.parametrize("stop", [3, 7], ids=["forwards", "backwards"])
 def test_a_stopped_job_repeats_only_its_last_step(options, monkeypatch, tmp_path, stop):
     monkeypatch.setattr(checkpoint, "monotonic", itertools.count().__next__)
-    frames, options, calls, track = returning()[0], options | {"focus": False}, [], FlowTracker.track
+    frames, options, calls, track = returning()[0], options | {"focus": False}, [], StepTracker.track
 
     def stopping(*given):
         calls.append(None)
@@ -129,7 +129,7 @@ def test_a_stopped_job_repeats_only_its_last_step(options, monkeypatch, tmp_path
         return track(*given)
 
     expected = tracked(tracker_of(frames, options))
-    monkeypatch.setattr(FlowTracker, "track", stopping)
+    monkeypatch.setattr(StepTracker, "track", stopping)
     with pytest.raises(KeyboardInterrupt):
         tracked(tracker_of(frames, options, unfinished=tmp_path))
     np.testing.assert_equal(tracked(tracker_of(frames, options, unfinished=tmp_path)), expected)

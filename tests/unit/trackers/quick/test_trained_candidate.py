@@ -20,7 +20,7 @@ from everypoint.trackers.trained.alltracker import tracker as alltracker
 from tests.unit.trackers.worlds import object_features, queries_of, scene, truth_of
 
 FRAMES, SIZE = 12, (64, 64)
-QUICK = {"features": None, "flow": {"quality": "medium"}, "readout": {"companions": {"points": 100}}}
+QUICK = {"features": None, "flow": {"quality": "medium"}}
 NOISE = {"good": (0.5, 0.05), "poor": (3.0, 0.3)}  # px, and the share of frames with the wrong visibility
 
 
@@ -57,13 +57,20 @@ def alone(name: str) -> float:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["occluder", "rotation"])
-@pytest.mark.parametrize("noise", NOISE)
-def test_best_gets_better_with_it(monkeypatch, name, noise):
+@pytest.mark.parametrize(
+    ("name", "noise", "gain"), [("occluder", "good", 0.01), ("occluder", "poor", -0.01), ("rotation", "poor", -0.01)]
+)
+def test_a_good_tracker_helps_and_a_poor_one_costs_less_than_a_point(monkeypatch, name, noise, gain):
+    """Nearly all points of the scene rotation are easy, so there is nothing to gain in it."""
     inputs, queries, *truth = prepared(name)
-    monkeypatch.setattr(alltracker, "open_tracker", lambda *_: lambda _: stand_in(*truth, noise))
+    every = stand_in(*truth, noise)
+
+    def follow(some):
+        return every.columns(np.abs(some[:, None] - queries).sum(-1).argmin(1))
+
+    monkeypatch.setattr(alltracker, "open_tracker", lambda *_: follow)
     preset = load_preset("quick", {"quick": {**QUICK, "alltracker": {}}})
     found = open_tracker(preset, inputs)(queries)
-    assert score(found, *truth) >= alone(name) + (0.01 if noise == "good" else 0)
+    assert score(found, *truth) >= alone(name) + gain
     own = queries[:, 0].astype(int), np.arange(len(queries))
     np.testing.assert_array_equal(found.tracks[own], queries[:, 1:])

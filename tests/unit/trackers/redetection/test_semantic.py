@@ -233,7 +233,7 @@ def test_a_saved_model_searches_without_the_network(encoded, tmp_path, monkeypat
 @pytest.mark.slow
 def test_quick_selects_the_matches_of_a_foot_that_its_other_sources_have_lost(encoded, tmp_path, monkeypatch):
     leave_points_at_rest(monkeypatch)
-    monkeypatch.setattr("everypoint.trackers.quick.quick_and_best.EVERY_FRAME_SOURCES", ())
+    monkeypatch.setattr("everypoint.trackers.quick.step_tracker.EVERY_FRAME_SOURCES", ())
     path = FOOT + (np.arange(FRAMES) >= LOST)[:, None] * np.float32([110, 70])
     options = searching(tmp_path) | {"focus": False}
     with_search, without = (
@@ -267,7 +267,7 @@ def searches(monkeypatch):
 
 @pytest.mark.slow
 def test_quick_gives_its_search_the_objects(searches, tmp_path):
-    clip = everypoint.open_clip(video(), options=searching(tmp_path))
+    clip = everypoint.open_clip(covered(), options=searching(tmp_path))
     labels = (video()[..., 1] == 0).astype(np.uint8)
     clip.with_labels(labels.__getitem__).track(QUERY, ["foot"])
     np.testing.assert_array_equal(searches[0].labels(range(3, 5)), labels[3:5])

@@ -14,9 +14,9 @@ from everypoint.trackers.quick.video import AllFrames
 from everypoint.trackers.selection import network
 from everypoint.trackers.selection.candidates import at_rest, by_neighbours, by_templates, tracked, with_camera
 from everypoint.trackers.selection.cues import Cues
-from everypoint.trackers.selection.outline import by_outline
 from everypoint.trackers.track_inputs import TrackInputs
 from tests.unit.trackers.selection.test_candidates import FlowsWithAThing
+from tests.unit.trackers.selection.test_outline import by_outline
 
 FRAMES, SIDE = 16, 256
 STILL = np.tile(np.eye(3), (FRAMES, 1, 1))

@@ -7,7 +7,8 @@ import numpy as np
 import pytest
 
 from everypoint.geometry import length
-from everypoint.trackers.selection.outline import Outlines, by_outline
+from everypoint.trackers.alignment.patches import warps
+from everypoint.trackers.selection.outline import Outlines, follow_outlines
 
 FRAMES, SIDES = 13, (240, 200)
 MOTION = np.array(
@@ -16,6 +17,10 @@ MOTION = np.array(
 TRUTH = np.float32([(90, 90, 1), (70, 80, 1), (110, 100, 1)] @ MOTION.swapaxes(1, 2))  # [T, N, 2]
 QUERIES = np.float32([(t, *TRUTH[t, n]) for n, t in enumerate((0, 6, 12))])
 NO_MOTION = SimpleNamespace(sample=lambda i, j, xy: np.zeros_like(xy))  # what flows see of a plain surface
+
+
+def by_outline(images, flows, queries):
+    return follow_outlines(Outlines.around(images, queries), images, flows, queries[:, 0], warps(queries[:, 1:]))
 
 
 def plate(noise=2.0):

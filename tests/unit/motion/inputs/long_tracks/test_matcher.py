@@ -3,8 +3,8 @@
 import cv2
 import numpy as np
 
+from everypoint.motion.inputs.long_tracks.matcher import REACH_PX, FeatureMatcher
 from everypoint.trackers.alignment.appearance import FeatureVolume
-from everypoint.trackers.redetection.matcher import REACH_PX, FeatureMatcher
 
 PICTURE = cv2.GaussianBlur(np.random.default_rng(0).normal(size=(240, 320, 32)), (0, 0), 5)
 SHIFT = np.float32([21, -10])

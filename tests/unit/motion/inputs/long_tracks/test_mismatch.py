@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 
 from everypoint.config.tracking.walk import WalkOptions
-from everypoint.trackers.chaining.evidence import Evidence
-from everypoint.trackers.chaining.intervals import walk_tracks
+from everypoint.motion.inputs.long_tracks.checks.evidence import CheckedEvidence
+from everypoint.trackers.chaining.intervals import chain_flows
 
 FRAMES, POINT, TWIN = 9, 16, 48  # x of both
 
@@ -32,8 +32,8 @@ class Flows:
 
 
 def walked(covered, start=0):
-    evidence = Evidence(Flows(covered), WalkOptions(refuse_leaps=True))
-    found = walk_tracks(evidence, np.float32([[start, POINT, 30]]), FRAMES)
+    evidence = CheckedEvidence(Flows(covered), WalkOptions(refuse_leaps=True))
+    found = chain_flows(evidence, np.float32([[start, POINT, 30]]), FRAMES)
     return found.tracks[:, 0, 0], found.visible[:, 0]
 
 

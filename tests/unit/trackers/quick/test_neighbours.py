@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 
 from everypoint.base.track_arrays import TrackArrays
-from everypoint.trackers.quick.refinement.coherent_neighbours import motions, places_by_neighbours
-from everypoint.trackers.quick.refinement.support_points import Block, Later
+from everypoint.trackers.quick.neighbours import affine_tracks
+from everypoint.trackers.quick.support_points import Block
 
 FRAMES, LOST = 30, 12  # the first frame in which the point is on the tree
 TIME = np.arange(FRAMES)[:, None, None]
@@ -37,43 +37,39 @@ def companions(through=6):
 CERTAIN = TIME[..., 0] < LOST
 
 
+def predicted(xy, visible, support, t=LOST - 1):
+    """The positions and shapes that support points give tracks whose queries lie in the frame ``t``."""
+    return affine_tracks(TrackArrays(xy, visible, visible), np.insert(xy[t], 0, t, axis=1), support, 100)
+
+
 @pytest.mark.parametrize("backwards", [False, True])
 def test_a_lost_point_is_expected_on_its_rider(backwards):
-    order = slice(None, None, -1 if backwards else 1)
-    block = Block(0, TrackArrays(*(of[order] for of in companions().tracks)))
-    expected = places_by_neighbours(stuck(POINT)[order], CERTAIN[order], ~CERTAIN[order], [block], 100)[order]
-    assert np.isnan(expected[:LOST]).all()
+    order, t = slice(None, None, -1 if backwards else 1), FRAMES - LOST if backwards else LOST - 1
+    block = Block(0, TrackArrays(*(of[order] for of in companions(through=20).tracks)))
+    expected = predicted(stuck(POINT)[order], CERTAIN[order], [block], t)[0][order]
     assert np.linalg.norm(expected - ridden(POINT), axis=-1)[LOST + 3 :].max() < 2
 
 
-def test_blocks_that_end_early_say_nothing_of_later_frames():
+def test_blocks_predict_only_their_own_frames():
     block = Block(4, TrackArrays(*(of[4:20] for of in companions().tracks)))
-    expected = places_by_neighbours(stuck(POINT), CERTAIN, ~CERTAIN, [block], 100)
-    assert np.flatnonzero(np.isfinite(expected[:, 0, 0])).tolist() == list(range(LOST, 20))
+    expected = predicted(stuck(POINT), CERTAIN, [block])[0]
+    assert np.flatnonzero(np.isfinite(expected[:, 0, 0])).tolist() == list(range(4, 20))
 
 
-def test_far_companions_and_none_say_nothing():
+def test_far_support_points_and_none_predict_nothing():
     for some, xy in (([], POINT), ([companions()], POINT + 300)):
-        assert np.isnan(places_by_neighbours(stuck(xy), CERTAIN, ~CERTAIN, some, 100)).all()
+        assert np.isnan(predicted(stuck(xy), CERTAIN, some)[0]).all()
 
 
 def test_a_point_is_expected_alike_alone_and_among_others():
     points = POINT + np.random.default_rng(1).uniform(-20, 20, (70, 2))
-    certain = TIME[..., 0] < LOST - np.arange(70) % 2
-    together = places_by_neighbours(stuck(points), certain, ~certain, [companions()], 100)
-    alone = places_by_neighbours(stuck(points[69:]), certain[:, 69:], ~certain[:, 69:], [companions()], 100)
+    certain = TIME[..., 0] < LOST + np.arange(70) % 2
+    together = predicted(stuck(points), certain, [companions()])[0]
+    alone = predicted(stuck(points[69:]), certain[:, 69:], [companions()])[0]
     np.testing.assert_allclose(alone, together[:, 69:], atol=1e-3)
 
 
-def test_certain_points_need_no_companions():
-    certain = np.ones((FRAMES, 1), bool)
-    assert np.isnan(
-        places_by_neighbours(ridden(POINT), certain, ~certain, Later(lambda: pytest.fail("walked")), 100)
-    ).all()
-
-
 def test_the_motion_tells_how_the_surroundings_are_deformed():
-    asked = TIME[..., 0] == 20
-    (motion,) = motions(ridden(POINT), ~asked, asked, 0, [companions(through=30)], 100, 16)
-    np.testing.assert_allclose(motion[0], ridden(POINT)[20, 0], atol=1)
-    np.testing.assert_allclose(motion[1:], -0.2 * np.eye(2), atol=0.06)  # the fit resists changes of shape
+    xy, shape = predicted(ridden(POINT), TIME[..., 0] != 20, [companions(through=30)], t=0)
+    np.testing.assert_allclose(xy[20], ridden(POINT)[20], atol=1)
+    np.testing.assert_allclose(shape[20, 0], 0.8 * np.eye(2), atol=0.06)  # the fit resists changes of shape

@@ -10,9 +10,9 @@ from everypoint.base.artifacts.flows import FlowShardWriter, FlowStore
 from everypoint.config.tracking.walk import WalkOptions
 from everypoint.data.scenes.render import render
 from everypoint.data.scenes.truth import flow
-from everypoint.trackers.chaining.drift import drifted
-from everypoint.trackers.chaining.evidence import Evidence
-from everypoint.trackers.chaining.intervals import walk_tracks
+from everypoint.motion.inputs.long_tracks.checks.drift import drifted
+from everypoint.motion.inputs.long_tracks.checks.evidence import CheckedEvidence
+from everypoint.trackers.chaining.intervals import chain_flows
 from tests.unit.trackers.worlds import object_features, queries_of, scene, truth_of
 
 FRAMES = 10
@@ -71,7 +71,7 @@ def test_a_point_that_is_covered_is_called_hidden_instead_of_riding_on(made, ble
     tracks, visible = truth_of(made, queries)
     found = {}
     for name, options in (("not asked", CHAIN), ("asked", ASKED)):
-        walked = walk_tracks(Evidence(bleeding, options, features, frames), queries, FRAMES)
+        walked = chain_flows(CheckedEvidence(bleeding, options, features, frames), queries, FRAMES)
         near = np.linalg.norm(walked.tracks - tracks, axis=-1) < 2
         hidden = ~visible & (tracks >= 0).all(-1) & (tracks <= made.size[0] - 1).all(-1)
         found[name] = walked.visible[hidden].mean(), (walked.visible & near)[visible].mean()
@@ -89,10 +89,5 @@ def test_looks_are_not_asked_of_a_querys_first_step(made, bleeding):
     queries = np.float32([[4, 30, 30]])
     options = ASKED.model_copy(update={"appearance_threshold": -1.0})
     frames[5:] = 255 - frames[5:]  # and the pixels change
-    walked = walk_tracks(Evidence(bleeding, options, features, frames), queries, FRAMES)
+    walked = chain_flows(CheckedEvidence(bleeding, options, features, frames), queries, FRAMES)
     assert walked.visible[4:6, 0].all()
-
-
-def test_slips_need_the_frames(bleeding):
-    with pytest.raises(ValueError, match="frames"):
-        Evidence(bleeding, ASKED)

@@ -8,9 +8,11 @@ from scipy.ndimage import map_coordinates
 
 from everypoint.base.artifacts.flows import FlowShardWriter, FlowStore
 from everypoint.config.tracking.walk import WalkOptions
-from everypoint.trackers.chaining.boundary import HALF_PX, alternatives, circles, contrast, difference, patches
+from everypoint.errors import ArtifactError
+from everypoint.motion.inputs.long_tracks.checks.boundary import alternatives, circles
+from everypoint.motion.inputs.long_tracks.checks.evidence import CheckedEvidence
+from everypoint.trackers.chaining.boundary import HALF_PX, contrast, difference, patches
 from everypoint.trackers.chaining.cycle import step
-from everypoint.trackers.chaining.evidence import Evidence
 
 SIZE = (48, 64)
 MOTION = np.float32([6.0, 1.0])
@@ -76,14 +78,14 @@ def test_flows_that_are_not_known_do_not_compete(tmp_path, images):
 
 
 def test_evidence_takes_the_better_flow_only_when_asked(store, images):
-    asked = Evidence(store, WalkOptions(boundary_radius=4.0), images=images)
+    asked = CheckedEvidence(store, WalkOptions(boundary_radius=4.0), images=images)
     both = np.concatenate([TIP, [[10.0, 10.0]]]).astype(np.float32)
     xy, error = asked.step(0, 1, both)
     np.testing.assert_allclose(xy, both + np.stack([MOTION, 0 * MOTION]), atol=0.05)
     assert (error < 0.05).all()
-    np.testing.assert_array_equal(Evidence(store, WalkOptions()).step(0, 1, both)[0], both)
-    with pytest.raises(ValueError, match="frames"):
-        Evidence(store, WalkOptions(boundary_radius=4.0))
+    np.testing.assert_array_equal(CheckedEvidence(store, WalkOptions()).step(0, 1, both)[0], both)
+    with pytest.raises(ArtifactError, match="frames"):
+        CheckedEvidence(store, WalkOptions(boundary_radius=4.0)).step(0, 1, both)
 
 
 def test_patches_and_their_difference_against_loops(images):

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Protocol
-
 import numpy as np
 
 from everypoint.base.track_arrays import batches
@@ -20,27 +18,16 @@ _CROSS = CELL_PX * np.array([[0, 0], [1, 0], [0, 1], [-1, 0], [0, -1]], np.float
 _WEIGHTS = np.array([1, 0.125, 0.125, 0.125, 0.125], np.float32)[:, None]  # ... and how much they count
 
 
-class Matcher(Protocol):
-    """Finds single points in other frames of ``size`` (H, W)."""
+class FeatureMatcher:
+    """Finds single points in other frames, at the places whose features are most like theirs."""
 
-    size: tuple[int, int]
-    alike: float  # cosine with a point's typical features from which on its match may show it
+    error = CELL_PX / 2  # px by which a match is off
+
+    def __init__(self, features: FeatureVolume) -> None:
+        self._features = features
 
     def match(self, i: np.ndarray, j: np.ndarray, xy: np.ndarray, expected: np.ndarray) -> np.ndarray:
         """Where index points [N, 2] of frames i [N] lie in frames j [N], near the ``expected`` places [N, 2]."""
-
-
-class FeatureMatcher:
-    """The :class:`Matcher` that takes the place whose features are most like the point's."""
-
-    error = CELL_PX / 2  # px by which a match is off
-    alike = 0.5  # the most alike of many places always resembles the point a little
-
-    def __init__(self, features: FeatureVolume) -> None:
-        self._features, self.size = features, features.size
-
-    def match(self, i: np.ndarray, j: np.ndarray, xy: np.ndarray, expected: np.ndarray) -> np.ndarray:
-        """See :class:`Matcher`."""
         found = np.empty((len(xy), 2), np.float32)
         for part in batches(len(xy), POINTS_AT_ONCE):
             found[part] = self._match(_WEIGHTS * self._at(i[part], xy[part, None] + _CROSS), j[part], expected[part])

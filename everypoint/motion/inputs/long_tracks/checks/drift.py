@@ -10,10 +10,7 @@ from __future__ import annotations
 
 import numpy as np
 
-from everypoint.trackers.chaining.boundary import contrast, difference, patches
-
-CONTRAST_SHARE = 0.5  # of a patch's own contrast by which the landing's differs, at least ...
-NOISE_LEVELS = 15.0  # ... with so much added to that contrast, for patches that have hardly any
+from everypoint.trackers.chaining.boundary import CONTRAST_SHARE, NOISE_LEVELS, contrast, difference, patches
 
 
 def drifted(

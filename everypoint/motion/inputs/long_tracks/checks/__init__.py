@@ -1,0 +1,1 @@
+"""Three checks of the flows from which long tracks are chained. ``evidence`` applies them."""

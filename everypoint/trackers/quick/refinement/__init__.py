@@ -1,1 +1,0 @@
-"""What ``quick`` does with chained tracks: local re-detection and least squares. See ``steps``."""
