@@ -8,8 +8,8 @@ import everypoint.pipeline.jobs.startup
 from everypoint.pipeline.plan.snakefile import finish_rules, load_plan, start_run
 
 # plan: the videos and presets of workflow_config.yaml. needs: the time, memory and GPUs of each job.
-# This also sets the path variable <results>.
-plan, needs = load_plan(workflow)
+# state: which results are current. This also sets the path variable <results>.
+plan, needs, state = load_plan(workflow)
 FORMER_TARGET = workflow.default_target  # of a workflow that imports this one
 
 
@@ -27,6 +27,7 @@ else:
     include: "rules/evidence.smk"
     include: "rules/track.smk"
     include: "rules/report.smk"
+    include: "rules/restore.smk"
 
     TARGETS = [
         "<results>/report.html",

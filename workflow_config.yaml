@@ -11,6 +11,9 @@ videos: videos
 dataset: null
 # Folder in which results are written.
 results: results
+# Folder that keeps expensive results under their keys. Results folders, projects and colleagues can
+# share it (docs/reruns.md). null: .store in the results.
+store: null
 # Presets and variants to run on every video. docs/methods.md compares them.
 methods: [quick]
 # Device of networks and optimisers. auto: the GPU, if there is one.
@@ -23,8 +26,6 @@ seeds: null
 assets: null
 # The image in which `snakemake --sdm apptainer` runs the jobs (docs/snakemake.md).
 apptainer_image: null
-# Recompute frames, flows and models if an update has corrected their stage. false: keep them.
-recompute_outdated: false
 # The versions of plug-ins, which a run derives from their code. To keep results after a harmless
 # edit, copy this key from their run-options.json.
 plugin_code: {}

@@ -150,6 +150,7 @@ def fit(
     options: Mapping[str, Any] | None = None,
     plugins: Functions | None = None,
     folder: str | os.PathLike[str] | None = None,
+    store: str | os.PathLike[str] | None = None,
     seed: int | None = None,
     objects: Objects | None = None,
     fps: float = STILL_FPS,
@@ -164,6 +165,7 @@ def fit(
         options: changes to the preset, such as ``{"optimize": {"steps": 1000}}``; see docs/config.md.
         plugins: functions and classes under the names that ``options`` uses; see docs/change-omnimotion.md.
         folder: keeps what the stages make, so that an interrupted fit continues. None: a temporary one.
+        store: a store of results, as the option of that name. A model that a run has put there is not fitted again.
         seed: of all random draws. Default: 0.
         objects: of :func:`everypoint.segment`. The fast models start with each as a layer of their depth.
         fps: frames per second of an array.
@@ -180,7 +182,7 @@ def fit(
     footage = footage if seed is None else footage.with_options(seed=seed)
     work = None if folder is None else Path(folder)
     with passing(plugins):
-        return Model(in_process.fit(footage, preset, chosen, objects, work))
+        return Model(in_process.fit(footage, preset, chosen, objects, work, store=store))
 
 
 @default_modes()

@@ -3,10 +3,8 @@
 
 import re
 
-from everypoint.pipeline.jobs.expected_files import ExpectedFiles
 from everypoint.pipeline.plan.partial import partial as partial_report
 from everypoint.pipeline.plan.resources.placement import Placement
-from everypoint.pipeline.plan.plan import stage_module
 
 
 wildcard_constraints:
@@ -24,7 +22,7 @@ def products_of(video):
     """The input function for everything of one video that the report shows."""
 
     def products(wildcards):
-        if plan.videos.is_split(video):  # Snakemake asks again when the shots are known
+        if not state.has_shots(video):  # Snakemake asks again when the shots are known
             checkpoints.shots.get(video=video)
         return plan.products(plan.videos.parts(video))
 
@@ -32,29 +30,24 @@ def products_of(video):
 
 
 def inputs_of(stage, besides=()):
-    """The input function for what a stage reads besides the files that its rule names."""
+    """The input function for what a stage reads besides the files that its rule names.
+
+    It also tells Snakemake whether the result is current; see everypoint/pipeline/plan/state.py.
+    """
 
     def inputs(wildcards):
         declared = plan.inputs_of(stage, wildcards)
-        return {name: path for name, path in declared.items() if name not in besides}
+        others = {name: path for name, path in declared.items() if name not in besides}
+        return others | state.trigger(stage, wildcards)
 
     return inputs
 
 
 def params_of(stage):
-    """The parameters of a stage's rule: its options, a digest of the user's files, and its version."""
-    params = plan.params(stage)
-    if stage_module(stage).STAGE.files:
-        params["expected"] = lambda wildcards: (
-            ExpectedFiles()
-            if workflow.dryrun
-            else plan.expected_files(stage, wildcards)
-        )
-    return params | ({"source": source_of} if "source" in params else {})
+    """The parameters of a stage's rule: its options, and the key of its result."""
 
+    def keyed(wildcards):
+        networks = needs.networks(wildcards) if stage == "long_tracks" else {}
+        return state.keyed(stage, wildcards, networks.values())
 
-def source_of(wildcards):
-    """The parameter source. A dry run does not read a new video, for there is no result to compare it with."""
-    if workflow.dryrun and plan.videos.is_new(wildcards.video):
-        return []
-    return plan.videos.identity(wildcards.video)
+    return plan.params(stage) | {"keyed": keyed}

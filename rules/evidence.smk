@@ -8,6 +8,7 @@ use rule torch_stage as flow with:
     Reads frames.
     """
     input:
+        unpack(inputs_of("flow", besides=["frames", "meta"])),
         frames="<results>/{video}/frames/frames.npy",
         meta="<results>/{video}/frames/video.json",
     output:
@@ -27,6 +28,7 @@ use rule torch_stage as features_part with:
     Reads frames.
     """
     input:
+        unpack(inputs_of("features", besides=["frames", "meta"])),
         frames="<results>/{video}/frames/frames.npy",
         meta="<results>/{video}/frames/video.json",
     output:
@@ -68,6 +70,7 @@ use rule torch_stage as depth with:
     Reads frames.
     """
     input:
+        unpack(inputs_of("depth", besides=["frames", "meta"])),
         frames="<results>/{video}/frames/frames.npy",
         meta="<results>/{video}/frames/video.json",
     output:
@@ -133,6 +136,7 @@ use rule torch_stage as networks with:
     Reads frames.
     """
     input:
+        unpack(inputs_of("networks", besides=["frames", "meta"])),
         frames="<results>/{video}/frames/frames.npy",
         meta="<results>/{video}/frames/video.json",
     output:

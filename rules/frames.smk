@@ -1,9 +1,11 @@
-# From sources to frames and queries. The user's own files are parameters with a digest of their content, not inputs: their
+# From sources to frames and queries. The user's own files are no inputs, but part of the key of a result: their
 # times do not matter, and Snakemake would read < and { in their names as something else.
 
 
 checkpoint shots:
     """Where a video is cut; only for on_cut: split. Each shot is a video of its own from here on."""
+    input:
+        unpack(inputs_of("shots")),
     output:
         "<results>/{video}/shots/shots.json",
     log:
@@ -41,23 +43,30 @@ use rule stage as frames with:
 
 
 # A long video is read in windows, so its two files have a rule each, and frames.npy is made only if a stage needs it.
-# Both keep the inputs and parameters of rule frames: files that it has made stay valid.
 use rule frames as scan with:
     """Describe a long video without storing its frames."""
+    input:
+        unpack(inputs_of("scan")),
     output:
         meta="<results>/{video}/frames/video.json",
     wildcard_constraints:
         video=plan.videos.streamed_pattern,
+    params:
+        **params_of("scan"),
 
 
 use rule frames as extract with:
     """Store the frames of a long video, if some stage needs all of them."""
+    input:
+        unpack(inputs_of("extract")),
     output:
         frames="<results>/{video}/frames/frames.npy",
     pathvars:
         job="extract",
     wildcard_constraints:
         video=plan.videos.streamed_pattern,
+    params:
+        **params_of("extract"),
 
 
 ruleorder: scan > extract > frames

@@ -39,6 +39,7 @@ use rule stage as export with:
     Reads tracks.
     """
     input:
+        unpack(inputs_of("export", besides=["tracks"])),
         tracks="<results>/{video}/tracks/{preset}/tracks.npz",
     output:
         directory("<results>/{video}/export/{preset}/{kind}"),
@@ -55,6 +56,7 @@ use rule stage as measure with:
     Reads tracks.
     """
     input:
+        unpack(inputs_of("measure", besides=["tracks"])),
         tracks="<results>/{video}/tracks/{preset}/tracks.npz",
     output:
         "<results>/{video}/measure/{preset}/measures.csv",
@@ -71,6 +73,7 @@ use rule stage as evaluate with:
     Reads tracks, the ground truth from queries, and the description of the frames.
     """
     input:
+        unpack(inputs_of("evaluate", besides=["frames", "annotations", "tracks"])),
         frames="<results>/{video}/frames/video.json",
         annotations="<results>/{video}/queries/annotations.npz",
         tracks="<results>/{video}/tracks/{preset}/tracks.npz",
@@ -92,6 +95,7 @@ rule report:
     """One page and one table for all videos."""
     input:
         [products_of(video) for video in plan.videos.entries],
+        state.report_trigger,
     output:
         page=report(
             "<results>/report.html", caption="../report/report.rst", category="Report"
@@ -107,12 +111,10 @@ rule report:
     conda:
         "../envs/base.yaml"
     params:
-        **plan.experiment(),
+        **plan.report_parameters(),
         made=plan.all_made,
         sources=plan.streamed_sources,
-        presets=plan.report_presets(),
-        options=plan.config.report.depends(),
-        version=stage_module("report").VERSION,
+        keyed=state.keyed_report,
     script:
         "../scripts/stage.py"
 

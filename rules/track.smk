@@ -81,6 +81,7 @@ use rule torch_stage as pseudo_depth with:
     Reads optimize.
     """
     input:
+        unpack(inputs_of("pseudo_depth", besides=["model"])),
         model="<results>/{video}/optimize/{preset}/model.pt",
     output:
         "<results>/{video}/pseudo_depth/{preset}/pseudo_depth.npy",

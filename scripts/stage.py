@@ -11,5 +11,6 @@ snakemake.rule = snakemake.config["runtime"]["rules"][snakemake.rule]  # an impo
 name = snakemake.rule.removesuffix("_part")
 key = snakemake.wildcards.get("key", snakemake.wildcards.get("preset"))
 runtime = snakemake.config["runtime"]["options"].get(name, {}).get(key, {})
-stage = importlib.import_module(f"everypoint.pipeline.stages.{name}").run
+module = "framework.keyed" if name.startswith("restore_") else name
+stage = importlib.import_module(f"everypoint.pipeline.stages.{module}").run
 job.run(snakemake, stage, **job.arguments_of(snakemake, stage, runtime))

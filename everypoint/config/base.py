@@ -30,10 +30,11 @@ from pydantic.fields import FieldInfo
 from everypoint.config.cost import Cost, Size
 
 Value = TypeVar("Value")
+NAMING = ("kind", "tracker")  # the options that choose a class
 Runtime = Annotated[Value, "runtime"]
 """The type of an option that never affects a result, so that changing it re-runs nothing: ``Runtime[int]``."""
 Added = Annotated[Value, "added"]
-"""The type of an option whose default is how things were before it existed, so that finished results stay valid."""
+"""The type of an option whose default is how things were before it existed, so that stored options stay the same."""
 Weights = Annotated[str, "weights"]
 """The type of an option that names an asset or a file with weights. The report lists them with their licence."""
 
@@ -95,6 +96,20 @@ class Options(BaseModel):
             if not _marked(field, "runtime") and not (_marked(field, "added") and value == field.default)
         }
 
+    def settings(self, *, with_defaults: bool = False) -> dict[str, Any]:
+        """The values of :meth:`depends` that differ from the defaults of their classes, by paths such as ``flow.gaps``.
+
+        A section that is absent by default has the value ``{}``, and a method always names its ``kind``.
+        """
+        plain, found = self.model_dump(mode="json"), {}
+        for name, field, value in self._items():
+            if isinstance(value, Options):
+                found |= {} if isinstance(field.default, Options) or field.default_factory else {name: {}}
+                found |= {f"{name}.{path}": of for path, of in value.settings(with_defaults=with_defaults).items()}
+            elif not _marked(field, "runtime") and (with_defaults or value != field.default or name in NAMING):
+                found[name] = plain[name]
+        return found
+
     def runtime(self) -> dict[str, Any]:
         """The ``Runtime`` options alone; merged with :meth:`depends` they give all values again."""
         plain, found = self.model_dump(mode="json"), {}
@@ -142,6 +157,12 @@ def type_arguments(annotation: Any) -> list[Any]:
     for argument in get_args(annotation):
         found += [argument, *type_arguments(argument)]
     return found
+
+
+def added_options(base: type[Options]) -> set[str]:
+    """The names of the ``Added`` options of a class and of all its subclasses."""
+    own = {name for name, field in base.model_fields.items() if _marked(field, "added")}
+    return own.union(*map(added_options, base.__subclasses__()))
 
 
 def _marked(field: FieldInfo, mark: str) -> bool:

@@ -498,4 +498,4 @@ TRACKERS: dict[str, type[Preset]] = {
 
 def parse_preset(value: Mapping[str, Any]) -> Preset:
     """The options of a preset from plain values that are known to be right, such as a job's parameters."""
-    return TRACKERS[value["tracker"]].model_validate({key: item for key, item in value.items() if key != "plugin_code"})
+    return TRACKERS[value["tracker"]].model_validate(value)

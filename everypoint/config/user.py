@@ -50,6 +50,11 @@ class Config(Options):
         "PointOdyssey, CroHD, Kubric, Dynamic Replica or EgoPoints (docs/evaluation.md).",
     )
     results: Annotated[str, Field(min_length=1)] = Field("results", description="Folder in which results are written.")
+    store: Annotated[str, Field(min_length=1)] | None = Field(
+        None,
+        description="Folder that keeps expensive results under their keys. Results folders, projects and colleagues "
+        "can share it (docs/reruns.md). null: .store in the results.",
+    )
     methods: Distinct[str] = Field(
         ("quick",), description="Presets and variants to run on every video. docs/methods.md compares them."
     )
@@ -65,10 +70,6 @@ class Config(Options):
     )
     apptainer_image: str | None = Field(
         None, description="The image in which `snakemake --sdm apptainer` runs the jobs (docs/snakemake.md)."
-    )
-    recompute_outdated: bool = Field(
-        False,
-        description="Recompute frames, flows and models if an update has corrected their stage. false: keep them.",
     )
     plugin_code: dict[str, str] = Field(
         {},
@@ -110,6 +111,12 @@ class Config(Options):
     def _runs_all_variants(cls, keys: Any) -> Any:
         variants = keys.get("variants") if isinstance(keys, Mapping) else None
         return {"methods": list(map(str, variants)), **keys} if variants and isinstance(variants, Mapping) else keys
+
+    @model_validator(mode="before")
+    @classmethod
+    def _ignores_former_switch(cls, keys: Any) -> Any:
+        """Every configuration that an earlier ``everypoint config write`` has stored contains this key."""
+        return {key: keys[key] for key in keys if key != "recompute_outdated"} if isinstance(keys, Mapping) else keys
 
     def seed_of(self, name: str, parent: str) -> int:
         """The seed of a video, or of a shot of the video ``parent``."""

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from everypoint.config.depth import DepthFiles
 from everypoint.config.effects import changed_options, flat_options, warn_of_ignored
+from everypoint.config.extensions.used import plugins_in
 from everypoint.config.presets import changed_preset, load_preset, preset_names
 from everypoint.config.reading.file_names import windows_refuses
 from everypoint.config.trackers import ModelPreset, Preset
@@ -30,7 +31,6 @@ class Run(NamedTuple):
     preset: Preset
     seed: int | None = None  # None: that of the video
     start: str | None = None  # the run whose finished model it trains further
-    plugin_code: Mapping[str, str] | None = None  # the versions of plug-ins
 
 
 def runs_of(config: Config, source: str = "the configuration") -> dict[str, Run]:
@@ -46,10 +46,16 @@ def runs_of(config: Config, source: str = "the configuration") -> dict[str, Run]
         seeds = config.seeds if config.seeds and preset.fits_model else [config.seed]
         for seed in seeds:
             suffix = "" if seed == config.seed else f"-seed{seed}"
-            runs[method + suffix] = Run(
-                method, preset, seed if suffix else None, start and start + suffix, config.plugin_code
-            )
+            runs[method + suffix] = Run(method, preset, seed if suffix else None, start and start + suffix)
     return runs
+
+
+def versioned_runs(config: Config, source: str) -> tuple[Config, dict[str, Run]]:
+    """A configuration whose ``plugin_code`` has the versions of all its plug-ins, and its runs."""
+    runs = runs_of(config, source)
+    used = plugins_in(*(run.preset for run in runs.values()))
+    versions = {name: config.plugin_code.get(name) or digest() for name, digest in used.items()}
+    return config.model_copy(update={"plugin_code": versions}), runs
 
 
 def preset_of(config: Config, name: str, source: str = "the configuration") -> Preset:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import logging
 import shutil
-import tempfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import NamedTuple
@@ -13,6 +12,7 @@ from typing import NamedTuple
 import numpy as np
 
 from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.scratch import scratch_folder
 from everypoint.config.cost import SPILL_BYTES
 from everypoint.correspondences.flow.kept_flows import KeptFlows
 from everypoint.errors import ArtifactError, ResourceError
@@ -57,7 +57,7 @@ def open_spill(starts: range, folder: Path | None) -> Iterator[Spill | None]:
     """
     with contextlib.ExitStack() as stack:
         try:
-            folder = folder or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="everypoint-spill-")))
+            folder = folder or stack.enter_context(scratch_folder())
             folder.mkdir(parents=True, exist_ok=True)
             spill = Spill(folder, starts, min(SPILL_BYTES, MAX_FREE_SHARE * shutil.disk_usage(folder).free))
         except OSError as error:

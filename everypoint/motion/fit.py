@@ -62,7 +62,7 @@ def optimize(
     labels: np.ndarray | None = None,
     start: Path | None = None,
     annotations: Annotations | None = None,
-    plugin_code: dict[str, str] | None = None,
+    key: str = "",
     plugin_inputs: PluginInputs | None = None,
 ) -> None:
     """Write ``model.pt``, ``train.jsonl`` and ``events/`` into ``out_folder``, resuming a killed run if there is one.
@@ -70,7 +70,7 @@ def optimize(
     ``data_path`` is the file of the preset's long tracks or matches, and ``name`` is the preset's. ``labels``
     [T, h, w] of objects order the first depth of long tracks. ``start`` is a finished model to train further.
     The snapshots of ``optimize.score_every`` are scored against ``annotations``. A checkpoint is resumed only with the
-    same versions of plug-ins, ``plugin_code``, and the same ``plugin_inputs``.
+    same ``key`` of the result, and the same ``plugin_inputs``.
 
     Raises :class:`InputError` if the video has too few matches, :class:`TrainingError` if the loss diverges.
     """
@@ -95,7 +95,7 @@ def optimize(
         | ({} if labels is None else {"objects": zlib.crc32(labels.data)})
         | ({"rays": "guided"} if preset.long_tracks and preset.model.has_rays else {})
         | ({"start_from": sha256_of(start)} if start else {})
-        | ({"plugin_code": plugin_code} if plugin_code else {})
+        | ({"key": key} if key else {})
         | ({"plugin_inputs": hashes} if hashes else {})
         | ({"prior_scale": prior_scale} if prior_scale != 1 else {})
     )

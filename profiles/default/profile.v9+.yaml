@@ -6,10 +6,9 @@ resources:
   # mem_mb: what this machine has, unless a number is given here
 keep-going: true # a video that fails never stops the others
 rerun-incomplete: true # what a killed run left behind is made again
-# Every stage module carries a version that is part of its parameters; so a comment in a script redoes nothing, and
-# files whose bytes did not change redo nothing either (Snakemake compares the checksums of small ones).
-rerun-triggers: [mtime, params, input]
-max-checksum-file-size: 100000000 # bytes; of larger files only the time counts
+rerun-triggers: [mtime] # keys decide what runs again, see docs/reruns.md
+max-checksum-file-size: 0
+scheduler: greedy # the ILP solver is slow for thousands of jobs, and fails if the path of TMPDIR has a space
 retries: 0 # on one machine a second try of the same input fails alike; profiles/slurm tries again
 nolock: true # a killed run would leave the lock behind; the Snakefile holds one that ends with the process
 latency-wait: 5

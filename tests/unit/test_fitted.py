@@ -201,7 +201,7 @@ def test_what_cannot_be_fitted_gets_one_sentence(tmp_path):
 
 
 def test_a_published_preset_warns_before_it_starts(monkeypatch, caplog):
-    monkeypatch.setattr(in_process, "_whole", lambda *_: sys.exit())
+    monkeypatch.setattr(in_process.Runner, "made", lambda *_: sys.exit())
     with caplog.at_level(logging.WARNING), pytest.raises(KeyboardInterrupt):
         everypoint.fit(FRAMES, "omnimotion", "cpu")
     assert "omnimotion needs a GPU: on a CPU its optimisation takes about 1000 hours. omnimotion-fast" in caplog.text

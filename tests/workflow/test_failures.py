@@ -61,9 +61,7 @@ def test_no_traceback_reaches_the_terminal(workflow):
 
 def test_failed_stages_write_nothing(workflow):
     for name in NAMES:
-        assert not (workflow.results / name / "frames").exists() or not any(
-            (workflow.results / name / "frames").iterdir()
-        )
+        assert not list((workflow.results / name).glob("frames/[!.]*"))
 
 
 def test_the_report_shows_the_finished_and_names_the_failed(workflow):

@@ -79,15 +79,15 @@ def test_a_raised_version_runs_that_stage_and_what_follows(workflow):
     assert jobs_of(updated(workflow, "tracks")) == jobs_of(workflow.first, "tracks", "evaluate", "report")
 
 
-@pytest.mark.parametrize("stage", ["frames", "flow", "optimize"])
-def test_a_raised_version_discards_nothing_expensive(workflow, stage):
-    assert updated(workflow, stage).jobs == []
+def test_a_new_description_of_the_frames_fits_no_model(workflow):
+    assert set(updated(workflow, "frames").rules) == {"frames", "queries", "tracks", "evaluate", "report"}
 
 
-def test_a_raised_version_of_an_expensive_stage_runs_on_request(workflow):
+def test_a_corrected_expensive_stage_runs_again(workflow):
     expected = jobs_of(workflow.first, "flow", *MODEL, "tracks", "evaluate", "report")
-    found = jobs_of(updated(workflow, "flow", "--config", "recompute_outdated=True"))
-    assert found == {job for job in expected if "quick" not in job}
+    run = updated(workflow, "flow")
+    assert jobs_of(run) == {job for job in expected if "quick" not in job}
+    assert "because an update of everypoint has corrected the stage flow" in run.output
 
 
 def test_the_same_version_runs_nothing(workflow):
@@ -113,35 +113,18 @@ def only(folder: Path, pattern: str) -> Path:
 
 
 @pytest.mark.parametrize(
-    ("result", "rule"),
-    [
-        ("flow/*/1of1", None),
-        ("frames/frames.npy", None),
-        ("tracks/motion-model/tracks.npz", "tracks"),
-        ("tracks/motion-model/tracks.csv", "tracks"),
-    ],
-)
-def test_a_deleted_result_is_made_again_if_it_is_a_product(workflow, result, rule):
-    """What the report shows comes back, with what follows; what only stood on the way to it is not missed."""
-    with without(only(workflow.results / "scene", result)):
-        found = jobs_of(workflow.finished("-n"))
-    expected = {f"{rule} scene motion-model", "evaluate scene motion-model", "report"} if rule else set()
-    assert found == expected
-
-
-@pytest.mark.parametrize(
     ("result", "rules"),
     [
-        ("flow/*/1of1", {"flow"}),  # restored, which leaves the model valid
-        ("frames/frames.npy", {"frames"}),  # restored, which leaves the queries valid
-        ("matches/*/matches.npz", set()),  # the model is there, which is all that the tracks read
-        ("optimize/motion-model/model.pt", {"optimize"}),
+        ("flow/*/1of1", []),
+        ("frames/frames.npy", []),
+        ("optimize/motion-model/train.jsonl", ["report", "restore_optimize"]),
+        ("tracks/motion-model/tracks.csv", ["report", "restore_tracks"]),
+        ("evaluate/motion-model/metrics.json", ["evaluate", "report"]),
     ],
 )
-def test_what_is_missing_on_the_way_is_made_again_when_it_is_needed(workflow, result, rules):
-    scene = workflow.results / "scene"
-    with without(only(scene, result)), without(scene / "tracks/motion-model/tracks.npz"):
-        assert set(workflow.finished("-n").rules) == {*rules, "tracks", "evaluate", "report"}
+def test_a_deleted_result_comes_back_if_the_report_shows_it(workflow, result, rules):
+    with without(only(workflow.results / "scene", result)):
+        assert workflow.finished("-n").rules == rules
 
 
 def test_files_written_again_with_equal_bytes_run_nothing(workflow):

@@ -1,4 +1,4 @@
-"""DINOv2's weights are optional. When they arrive, tracks that lacked them are made again, and no model is."""
+"""DINOv2's weights are optional. When they arrive, the tracks and models that lacked them are made again."""
 
 import shutil
 
@@ -14,7 +14,6 @@ from tests.workflow.conftest import Workflow
 
 pytestmark = pytest.mark.slow
 MODEL = "motion-model"
-NOTICE = "were fitted without DINOv2"
 
 
 class Machine:
@@ -57,10 +56,10 @@ def test_quick_tracks_again(tmp_path):
     assert machine.lacks() == set()
 
 
-def test_a_model_that_was_fitted_without_them_is_only_named(tmp_path):
+def test_a_model_is_fitted_again_and_stays_when_they_are_gone(tmp_path):
     machine = Machine(tmp_path, MODEL, small(MODEL, 10))
     machine.run(with_weights=False)
     again = machine.run(with_weights=True)
-    assert (again.rules, machine.lacks()) == ([], {"semantic"})
-    assert NOTICE in again.output
-    assert machine.run(with_weights=True).rules == []
+    assert (again.rules, machine.lacks()) == (["long_tracks", "optimize", "tracks"], set())
+    assert "DINOv2's weights were missing then" in again.output
+    assert machine.run(with_weights=False).rules == []

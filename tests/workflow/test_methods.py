@@ -27,7 +27,7 @@ def workflow(workspace):
 
 def test_cheap_flows_are_never_on_disk(workflow):
     assert workflow.first.rules == ["evaluate", "evaluate", "frames", "queries", "report", "tracks", "tracks"]
-    assert workflow.listed == {"frames", "queries", "tracks", "evaluate", "logs", "records"}
+    assert workflow.listed == {"frames", "queries", "tracks", "evaluate", "logs"}
 
 
 def test_shared_stages_are_not_computed_again(workflow):

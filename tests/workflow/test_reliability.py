@@ -74,7 +74,7 @@ def test_a_damaged_file_is_made_again(workflow):
     damaged.write_bytes(content)
     run = workflow.run("--forcerun", "matches")
     assert run.code == 1
-    assert ".previous, so run again to make a new one" in run.output
+    assert ".damaged, so run again to make a new one" in run.output
     assert {"flow", "matches"} <= set(workflow.finished().rules)
     assert sha256(workflow.tracks("scene", METHOD)) == workflow.expected
 

@@ -124,7 +124,7 @@ def link_and_clean(folder):
     (others / "sources.json").write_text("{}")
     for target in (Path("results"), folder):
         (others / target.name).symlink_to(target.absolute())
-    assert clean(others).startswith("Nothing is set aside")
+    assert clean(others).startswith("Nothing is unused")
 
 
 def models_in(*patterns):

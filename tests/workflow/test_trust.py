@@ -8,7 +8,6 @@ import shutil
 import pytest
 
 from everypoint.base.artifacts.locks import take
-from everypoint.pipeline.plan.patches.record_copies import COPIES, FOLDER
 from everypoint.pipeline.plan.results import LOCK
 from tests.workflow.conftest import Workflow, add_gif, frames_of
 
@@ -54,16 +53,14 @@ def test_a_run_from_another_directory_knows_how_results_were_made(workflow, tmp_
     assert set(elsewhere(workflow, tmp_path, "-n", seed=1).rules) == {"tracks", "report"}
 
 
-def test_results_that_were_moved_stay_up_to_date_and_those_without_records_do_not(workspace):
+def test_results_that_were_moved_stay_up_to_date_and_those_without_keys_do_not(workspace):
     folder = workspace()
     add_gif(folder.videos, "clip", frames_of("parallax", 3))
     folder.finished()
     folder.results.rename(folder.folder / "moved")
     assert folder.finished("-n", "--config", "results=moved").jobs == []
-    shutil.rmtree(folder.folder / "moved" / FOLDER)
-    assert folder.finished("-n", "--config", "results=moved").jobs == []
-    shutil.rmtree(folder.folder / "moved" / "clip" / COPIES)
-    assert set(folder.finished("-n", "--config", "results=moved").rules) == {"frames", "queries", "tracks", "report"}
+    shutil.copytree(folder.folder / "moved", folder.results, ignore=shutil.ignore_patterns(".*"))
+    assert set(folder.finished("-n").rules) == {"frames", "queries", "tracks", "report"}
 
 
 def test_a_link_to_another_folder_replaces_nothing(workspace):

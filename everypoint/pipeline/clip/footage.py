@@ -10,6 +10,7 @@ from typing import Any
 import numpy as np
 
 from everypoint.base.artifacts.video import VideoMeta
+from everypoint.config.sections import FramesOptions
 from everypoint.config.user import Config
 from everypoint.data.video.sources.discover import Entry
 
@@ -25,6 +26,7 @@ class Footage:
         resized: whether an exact size was set, so that trackers never see the original frames.
         config: the options in force, such as ``device``, ``seed``, ``overrides``, ``objects`` and ``paint``.
         results: the video's folder in the results of a run, if it was opened from there.
+        chosen: the options with which the frames were read from ``source``, if these are known.
     """
 
     frames: Any
@@ -33,6 +35,7 @@ class Footage:
     resized: bool = False
     config: Config = field(default_factory=lambda: Config.model_validate({}))
     results: Path | None = None
+    chosen: FramesOptions | None = None
 
     @property
     def entry(self) -> Entry | None:

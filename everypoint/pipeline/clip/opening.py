@@ -43,7 +43,7 @@ def options_in_force(video: Video | None) -> Config:
         return Config.model_validate({})
     folder = Path(os.path.abspath(cast(str, video)))
     config = load_run_options(folder.parent)
-    config = config.model_copy(update={"seed": config.seed_of(folder.name, parent_of(folder.name))})
+    config = config.model_copy(update={"seed": config.seed_of(folder.name, parent_of(folder.name)), "plugin_code": {}})
     return config.model_copy(update={"device": "auto"}) if config.device == "cuda" else config
 
 
@@ -85,7 +85,7 @@ def open_footage(video: Video | Entry, fps: float, frames: Mapping[str, Any], ca
         images, meta = read_array(source, options, fps)
     for warning in meta.warnings:
         logger.warning("%s: %s", meta.name, warning)
-    return Footage(images, meta, source, resized=options.resize is not None)
+    return Footage(images, meta, source, resized=options.resize is not None, chosen=options)
 
 
 def _frames_needed(options: FramesOptions, fps: float) -> int | None:

@@ -26,7 +26,7 @@ from everypoint.pipeline.dataset.clip_tables import read_tables
 from everypoint.pipeline.dataset.completeness import with_missing_clips
 from everypoint.pipeline.dataset.layout import DONE, Layout, is_dataset, presets_in
 from everypoint.pipeline.dataset.stage_tables import read_columns, stages_in
-from everypoint.pipeline.dataset.superseded import warn_of_mixed_options
+from everypoint.pipeline.dataset.superseded import without_superseded
 from everypoint.pipeline.dataset.track_files import read_tracks
 from everypoint.pipeline.dataset.video_folders import VideoFolders, tracked_presets
 from everypoint.results import Tracks
@@ -48,9 +48,7 @@ class ShardFiles(Layout):
 
     def rows(self) -> pa.Table:
         """One row per clip, also for those whose shards are missing."""
-        rows: Any = with_missing_clips(self, read_tables(self))
-        warn_of_mixed_options(self, rows.select(["name", "options", "version"]).filter(pc.equal(rows["status"], DONE)))
-        return rows
+        return with_missing_clips(self, without_superseded(self, read_tables(self)))
 
     def read(self, row: Mapping[str, Any]) -> StoredTracks:
         """The tracks of a clip."""

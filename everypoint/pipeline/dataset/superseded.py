@@ -6,24 +6,31 @@ Their digests cannot tell that, because these also differ between clips with oth
 from __future__ import annotations
 
 import logging
+from collections.abc import Mapping
 from pathlib import Path
 from typing import NamedTuple
 
 import pyarrow as pa
+import pyarrow.compute as pc
 
 from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.runs.key import Key
 from everypoint.data.video.cache import recall
 from everypoint.errors import some
-from everypoint.pipeline.dataset.layout import Layout
+from everypoint.pipeline.dataset.layout import DONE, UNFINISHED, Layout
 
 logger = logging.getLogger(__name__)
 
 
 class Superseded(NamedTuple):
-    """What a run has found when it started: the former digest of options by clip, and what has changed."""
+    """What a run has found when it started: the former digest of options by clip, and what has changed.
+
+    ``keys`` are those of the stages in that run, without the files of a clip.
+    """
 
     digests: dict[str, str]
     why: str = ""
+    keys: Mapping[str, Key] = {}
 
     @classmethod
     def load(cls, layout: Layout) -> Superseded:
@@ -32,27 +39,27 @@ class Superseded(NamedTuple):
 
     def save(self, layout: Layout) -> None:
         """Write them into the folder of results."""
-        if self.digests:
-            atomic.write_json(_path(layout), self)
-        else:
-            _path(layout).unlink(missing_ok=True)
+        atomic.write_json(_path(layout), self)
 
 
 def _path(layout: Layout) -> Path:
     return layout.results / f".superseded.{layout.preset}.json"
 
 
-def warn_of_mixed_options(layout: Layout, clips: pa.Table) -> None:
-    """Log a warning if these clips were not all tracked with the options of the last run, or by one release."""
-    digests, why = Superseded.load(layout)
-    rows = zip(clips["name"].to_pylist(), clips["options"].to_pylist(), strict=True) if digests else ()
-    if names := [name for name, digest in rows if digests.get(name) == digest]:
-        logger.warning(
-            "%d of %d clips (%s) still have the tracks of earlier options. The %s, but the last run was stopped or "
-            "has failed on them. Repeat it, or run with the earlier options.",
-            *(len(names), len(clips), some(names, 2), why),
-        )
-    if len({version.partition("+")[0] for version in clips["version"].unique().to_pylist()}) > 1:
-        logger.warning(
-            "The clips were tracked by different versions; `everypoint run --recompute-outdated` mends that."
-        )
+def without_superseded(layout: Layout, rows: pa.Table) -> pa.Table:
+    """The rows of a preset, in which each clip that still has the tracks of earlier options is unfinished."""
+    digests, why, _ = Superseded.load(layout)
+    if not digests:
+        return rows
+    columns = (rows[name].to_pylist() for name in ("name", "options", "status"))
+    is_old = [status == DONE and digests.get(name) == digest for name, digest, status in zip(*columns, strict=True)]
+    if not any(is_old):
+        return rows
+    for name, value in {"status": UNFINISHED, "cause": f"it has not been tracked since {why}"}.items():
+        rows = rows.set_column(rows.column_names.index(name), name, pc.if_else(pa.array(is_old), value, rows[name]))
+    logger.warning(
+        "%d of %d clips (%s) are listed among the failures, because %s, and the last run has not finished them. "
+        "Repeat it, or run with the earlier options.",
+        *(sum(is_old), len(rows), some(rows["name"].filter(is_old).to_pylist(), 2), why),
+    )
+    return rows

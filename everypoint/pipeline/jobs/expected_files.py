@@ -19,7 +19,7 @@ class ExpectedFiles:
     cache: Path | None = None
 
     def check(self) -> None:
-        """Raise :class:`InputError` if they differ now, because the result would be recorded for the former ones."""
+        """Raise :class:`InputError` if they differ now, because the result would get the key of the former ones."""
         if self.paths and content_of(self.paths, self.cache) != self.content:
             raise InputError(
                 f"{' or '.join(map(shown, self.paths))} has changed since the run started", cure="run again"

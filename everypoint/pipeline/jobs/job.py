@@ -101,10 +101,13 @@ def arguments_of(snakemake: Any, stage: Callable[..., None], runtime: Mapping[st
     never affect a result; sections that the job does not depend on stay absent.
     """
     values = {"inputs": list(snakemake.input), "output": snakemake.output[0], "threads": snakemake.threads}
+    values["log"] = next(iter(getattr(snakemake, "log", ())), "")
     run, resources = snakemake.config["runtime"], getattr(snakemake, "resources", {})
     values["device"] = device_of_job(run["device"], resources, submitted=run.get("submitted", False))
     for named in (snakemake.wildcards, snakemake.output, snakemake.input, snakemake.params):
         values |= dict(named.items())
+    if keyed := values.get("keyed"):
+        values["digest"] = keyed.key.digest
     return arguments_from(values, stage, runtime)
 
 
@@ -123,9 +126,10 @@ def _failure_of(snakemake: Any, stage: Callable[..., None], arguments: dict[str,
         with slurm.back_into_the_queue(submitted=submitted), _cleaning(snakemake):
             if arguments.get("device", "cpu") != "cpu":
                 _claim_gpus(snakemake.resources)
-            if expected_files := snakemake.params.get("expected"):
-                expected_files.check()
-            retried(stage)(**arguments)
+            if (keyed := snakemake.params.get("keyed")) and "keyed" not in arguments:
+                keyed.make(lambda: retried(stage)(**arguments))
+            else:
+                retried(stage)(**arguments)
     except KeyboardInterrupt:
         logger.warning("interrupted")
         sys.exit(EXIT_INTERRUPTED)

@@ -25,6 +25,16 @@ MANY_VIDEOS = 2000
 logger = logging.getLogger(__name__)
 
 
+class _Missing:
+    """Contains the paths that do not exist."""
+
+    def __contains__(self, path: object) -> bool:
+        return not os.path.exists(str(path))
+
+
+MISSING = _Missing()
+
+
 def needs_a_gpu(name: str, preset: ModelPreset, hours: float, videos: int = 1) -> str:
     """The sentence for a preset that takes so many hours of one core."""
     time = f"{hours:.{0 if hours >= 10 else 1}f} hours" + (f" for {videos} videos" if videos > 1 else "")
@@ -45,10 +55,10 @@ def unproven(name: str, preset: ModelPreset) -> str:
     return text
 
 
-def advice(needs: Needs, outdated: Container[str] = ()) -> Iterator[str]:
+def advice(needs: Needs, coming: Container[str] = MISSING) -> Iterator[str]:
     """Sentences about optimisations that take hours or may fail, and about temporal windows.
 
-    ``outdated`` are results that are there and will be made again.
+    ``coming`` are the results that will be computed.
     """
     plan = needs.plan
     videos = plan.videos.all_parts()
@@ -60,13 +70,13 @@ def advice(needs: Needs, outdated: Container[str] = ()) -> Iterator[str]:
         if not isinstance(preset, ModelPreset):
             continue
         models = [plan.videos.path(video, "optimize", name, file="model.pt") for video in videos]
-        coming = [model for model in models if model in outdated or not os.path.exists(model)]
-        seconds = [on_cpu for model in coming if (on_cpu := _on_cpu(needs, model))]
+        fits = [model for model in models if model in coming]
+        seconds = [on_cpu for model in fits if (on_cpu := _on_cpu(needs, model))]
         if preset.faster and max(seconds, default=0) > LONG:
             yield needs_a_gpu(name, preset, sum(seconds) / 3600, len(seconds))
-        if coming and (sentence := unproven(name, preset)):
+        if fits and (sentence := unproven(name, preset)):
             yield sentence
-        if long := [model.video for model in coming if plan.window_jobs(model.video, name)]:
+        if long := [model.video for model in fits if plan.window_jobs(model.video, name)]:
             jobs = sum(plan.window_jobs(video, name) for video in long)
             yield (
                 f"{name} fits {some(long, 2)} in overlapping windows of up to {preset.window_frames} frames ({jobs} "
@@ -106,14 +116,14 @@ def recommend_shards(plan: Plan) -> None:
         logger.warning("%s", sentence)
 
 
-def advise(needs: Needs, outdated: Container[str]) -> None:
+def advise(needs: Needs, coming: Container[str]) -> None:
     """Log the :func:`advice` of a run that starts."""
     plan = needs.plan
-    for sentence in (*advice(needs, outdated), *refusals(plan)):
+    for sentence in (*advice(needs, coming), *refusals(plan)):
         logger.warning("%s", sentence)
     for name, about in plan.report_presets().items():
         for video in plan.videos.all_parts():
-            if plan.videos.path(video, "optimize", name, file="model.pt") in outdated:
+            if plan.videos.path(video, "optimize", name, file="model.pt") in coming:
                 _forget_failures(Path(plan.videos.path(video, "logs")), about["logs"])
 
 

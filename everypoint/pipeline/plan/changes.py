@@ -1,71 +1,93 @@
-"""Tells before a run which finished results it will replace or remove, and why."""
+"""Tells why jobs run, from the difference between the key of a result and the one that is wanted."""
 
 from __future__ import annotations
 
+import collections
 import json
 import logging
 from collections.abc import Iterable
-from pathlib import Path
+from typing import Any, NamedTuple
 
-from everypoint.base.artifacts.runs import run_options
-from everypoint.config.effects import flat_options
-from everypoint.config.extensions.used import plugins_in
-from everypoint.config.user import Config
-from everypoint.config.variants import runs_of
+from everypoint.base.artifacts.runs.key import Key
 from everypoint.errors import shown, some
+from everypoint.pipeline.plan.display.view import count
 
-OF_NO_RESULT = {
-    "methods",
-    "device",
-    "overlay",
-    "report",
-    "table",
-    "exports",
-    "plugin_code",
-    *run_options.OF_THE_MACHINE,
-}
-OPTIONS_SHOWN = 3
-OPTIONS = "options have changed"
-FILES, FORCED, UPDATED = "their files have changed", "that was requested", "everypoint has been updated"
-WEIGHTS, DAMAGED = "DINOv2's weights were missing then", "their stored files are missing or damaged"
-UNRECORDED = "the records of how they were made are missing"
+OPTIONS_SHOWN, SENTENCES_SHOWN = 3, 8
+OPTIONS, FILES, INPUTS = "options have changed", "their files have changed", "their inputs have changed"
+FORCED, MISSING, DAMAGED = "that was requested", "its result is missing", "their files are missing or damaged"
+NAMES = "their names have changed"
+UNKNOWN = "they are unfinished, or an earlier release has made them in another way"
+KEPT = "The store keeps the former results until `everypoint clean`."
 
 logger = logging.getLogger(__name__)
 
 
-def changed_options(results: Path, config: Config) -> str:
-    """Name the options that differ from those of the last run: ``options have changed (frames.start: 0 -> 100)``."""
-    last = run_options.load_run_options(results)
-    then, now = (flat_options(one.model_dump(mode="json", exclude=OF_NO_RESULT)) for one in (last, config))
-    changes = [
-        f"{path}: " + " -> ".join(json.dumps(values[path]) if path in values else "unset" for values in (then, now))
-        for path in then | now
-        if then.get(path, {}) != now.get(path, {}) and (then.get(path), now.get(path)) != (None, None)
-    ]
-    named = f"{OPTIONS} ({shown(some(changes, OPTIONS_SHOWN))})" if changes else ""
-    return " and ".join(filter(None, [named, edited_plugins(results, config)])) or OPTIONS
+class Change(NamedTuple):
+    """What a job of a run does to one result."""
+
+    video: str
+    stage: str
+    cause: str  # for which it replaces a finished result; empty if there is none
+    is_restored: bool = False
+    is_kept: bool = False
 
 
-def edited_plugins(results: Path, config: Config) -> str:
-    """Name the plug-ins whose code differs from that of the last run; empty if there are none."""
-    if not config.plugin_code:
-        return ""
-    last = run_options.load_run_options(results)
-    # Earlier releases recorded no versions, which is the same as empty ones.
-    then = dict.fromkeys(plugins_in(*(run.preset for run in runs_of(last).values())), "") | last.plugin_code
-    edited = [name for name, version in config.plugin_code.items() if then.get(name, version) != version]
-    return f"the code of the plug-in {shown(some(edited, OPTIONS_SHOWN))} has changed" if edited else ""
+def difference(found: Key | None, wanted: Key) -> str:
+    """Why a result with the key ``found`` is outdated: ``options have changed (frames.start: 0 -> 100)``."""
+    if found is None or not found.parts:
+        return UNKNOWN
+    if found.digest == wanted.digest:
+        return NAMES
+    then, now, causes = found.parts, wanted.parts, []
+    if options := _differing(then.get("options"), now.get("options")):
+        causes.append(f"{OPTIONS} ({shown(some([_values(path, found, wanted) for path in options], OPTIONS_SHOWN))})")
+    if plugins := _differing(then.get("plugins"), now.get("plugins")):
+        causes += [] if options else [f"the code of the plug-in {shown(some(plugins, OPTIONS_SHOWN))} has changed"]
+    phrases = {
+        "version": f"an update of everypoint has corrected the stage {now.get('stage')}",
+        "files": FILES,
+        "weights": "" if options else "their weights have changed",
+        "missing weights": "DINOv2's weights "
+        + ("are missing now" if "missing weights" in now else "were missing then"),
+    }
+    causes += [phrase for part, phrase in phrases.items() if phrase and then.get(part) != now.get(part)]
+    return " and ".join(causes) or INPUTS
 
 
-def dropped_generation(what: str) -> str:
-    """The warning that a run deletes results which an earlier one has set aside."""
-    return (
-        f"WARNING: only one generation is kept, so this run deletes for good what an earlier change has set aside: "
-        f"{what}. To keep that, go back to it first, or name another folder for the results."
-    )
+def _differing(then: Any, now: Any) -> list[str]:
+    then, now = then or {}, json.loads(json.dumps(now or {}))  # as a key file has them
+    return [name for name in then | now if then.get(name, ...) != now.get(name, ...)]
 
 
-def tell(sentences: Iterable[str]) -> None:
+def _values(path: str, found: Key, wanted: Key) -> str:
+    values = [json.dumps(key.options[path]) if path in key.options else "unset" for key in (found, wanted)]
+    return f"{path}: {' -> '.join(values)}" if values[0] != values[1] else f"the content of {path}"
+
+
+def sentences(changes: Iterable[Change]) -> list[str]:
+    """One sentence per cause for which a run replaces results, and one about those that it restores."""
+    changes, by_cause = list(changes), collections.defaultdict(list)
+    causes = {change.video: change.cause for change in reversed(changes) if change.cause not in ("", INPUTS)}
+    for change in changes:
+        if change.cause:
+            by_cause[causes.get(change.video, INPUTS) if change.cause == INPUTS else change.cause].append(change)
+    lines = [f"This run replaces {_described(group)}, because {cause}." for cause, group in by_cause.items()]
+    if len(lines) > SENTENCES_SHOWN:
+        lines[SENTENCES_SHOWN:] = [f"The logs of the jobs have {count(len(lines) - SENTENCES_SHOWN, 'more cause')}."]
+    lines += [KEPT] * any(change.cause and change.is_kept for change in changes)
+    if restored := [change for change in changes if change.is_restored]:
+        lines.append(f"This run restores {_described(restored)} from the store.")
+    return lines
+
+
+def _described(changes: list[Change]) -> str:
+    """``3 finished results of a and b (optimize: 1, tracks: 2)``."""
+    stages = sorted(collections.Counter(change.stage for change in changes).items())
+    videos, stages_text = some(sorted({change.video for change in changes}), 2), (f"{of}: {n}" for of, n in stages)
+    return f"{count(len(changes), 'finished result')} of {videos} ({', '.join(stages_text)})"
+
+
+def tell(lines: Iterable[str]) -> None:
     """Show these sentences at the start of a run."""
-    for sentence in sentences:
+    for sentence in lines:
         logger.warning("%s", sentence, extra={"in_summary": False})

@@ -23,7 +23,7 @@ from everypoint.pipeline.plan.plan import Plan
 
 SNAKEMAKES = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 DEFAULT_LIMIT = (100, 1)  # Snakemake's --max-jobs-per-timespan: jobs, seconds
-DEEPEST = 70  # characters of the longest path of a result below the folder of its video
+DEEPEST = 125  # characters of the longest path of a temporary file below the folder of its video
 
 
 def default_config(basedir: str | os.PathLike[str]) -> Path:
@@ -52,6 +52,7 @@ def checked_plan(
     """:func:`make_plan` with folders that Snakemake can work with, or the end of the process."""
     plan = make_plan(value, source, cache, entries)
     check_folder("results", plan.config.results, source)
+    check_folder("store", plan.config.store or ".", source)
     check_length(plan.results, plan.videos.entries)
     return plan
 
@@ -73,8 +74,7 @@ def check_folder(key: str, name: str, source: str) -> None:
 def check_length(results: str, videos: Iterable[str]) -> None:
     """Raise :class:`ConfigError` before any work is done if paths of results may get too long for this system."""
     most, name = system.longest_path(), max(videos, key=len, default="")
-    record = len("/.records/unfinished/") + 4 * (len(name) + DEEPEST) // 3  # named by a result's path in base64
-    if most is not None and len(os.path.abspath(results)) + record > most:
+    if most is not None and len(os.path.abspath(results)) + len(name) + DEEPEST > most:
         what = f"{os.path.abspath(results)} cannot hold the results of {name}"
         raise ConfigError(what, f"their paths may exceed {most} characters", LONG_PATHS)
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from argparse import Namespace
 from typing import Any
 
@@ -16,6 +15,7 @@ DRY_RUN = "use -n to see what is outdated"
 REFUSED = {
     "archive": (NO_INPUTS, "archive them with the configuration and requirements.lock"),
     "generate_unit_tests": (NO_INPUTS, ""),
+    "list_untracked": ("it would list the videos, which are parameters of the rules", "use everypoint clean -n"),
     "export_cwl": ("Snakemake 9.27 ignores it and would start the run", ""),
 }
 REFUSED_WITH_SHARDS = {
@@ -24,21 +24,17 @@ REFUSED_WITH_SHARDS = {
     "list_changes": (NO_OUTPUTS, DRY_RUN),
     "list_input_changes": (NO_OUTPUTS, DRY_RUN),
     "list_params_changes": (NO_OUTPUTS, DRY_RUN),
-    "list_untracked": (NO_OUTPUTS, ""),
     "cleanup_metadata": (NO_OUTPUTS, "use --forcerun STAGE to track again"),
     "delete_all_output": (NO_OUTPUTS, "delete the folder of results"),
     "batch": (NO_OUTPUTS, "use --jobs to limit the queue"),
 }
-
-logger = logging.getLogger(__name__)
 
 
 @ends_with_a_sentence()
 def check_command_line(arguments: Namespace, *, sharded: bool, is_module: bool) -> None:
     """End the process if a flag cannot work. An importing workflow may use any of them for its own rules."""
     if any(map(our_name, arguments.cache or ())):
-        why = "its hash lacks the code of the stages, and jobs write more than their declared outputs"
-        raise _refusal("cache", why, "copy or link the folder of a video's results instead")
+        raise _refusal("cache", "everypoint has its own store of results", "set the option store to a shared folder")
     refused = {} if is_module else REFUSED | (REFUSED_WITH_SHARDS if sharded else {})
     for name, (why, cure) in refused.items():
         if getattr(arguments, name):
@@ -52,20 +48,16 @@ def _check_selection_of_shards(arguments: Namespace) -> None:
     for name in ("until", "omit_from", "targets"):
         if stages := set(map(our_name, getattr(arguments, name))) - {"", "tracks", "report"}:
             raise ConfigError(f"the stage {min(stages)} cannot be selected", why, "name tracks or report")
-    if "params" not in map(str, arguments.rerun_triggers):
-        logger.warning("--rerun-triggers has no effect on shards: clips with other options or files are tracked again.")
 
 
 @ends_with_a_sentence()
-def check_execution(workflow: Any, *, sharded: bool) -> None:
-    """End the process if our jobs are about to run with a flag that would lose results or falsify their records."""
-    if workflow.storage_settings.all_temp:
-        raise _refusal("all_temp", "it would delete models and tracks", "delete frames and flows after the run")
+def check_execution(workflow: Any) -> None:
+    """End the process if our jobs are about to run with a flag that cannot work for them."""
     if workflow.remote_execution_settings.immediate_submit:
-        why = "the driver records what each job has read when that job ends"
+        why = "the driver holds the lock of the results, and plans the jobs of shots when these are known"
         raise _refusal("immediate_submit", why, "submit the driver as a job, see docs/slurm.md")
-    if sharded and workflow.touch:
-        raise _refusal("touch", NO_OUTPUTS, "run without it, which tracks only new and changed clips")
+    if workflow.touch:
+        raise _refusal("touch", "keys decide what is current, and times do not", "run without it; -n shows the causes")
 
 
 def _refusal(name: str, why: str, cure: str) -> ConfigError:

@@ -1,13 +1,14 @@
 """Fixes a run's options and videos when it starts.
 
 A job on a cluster reads the Snakefile again, hours later. By then its owner may have edited the configuration or a list
-of clips, while the driver records the former options for its result. So jobs read this file instead.
+of clips, and the job would derive other keys than its driver. So jobs read this file instead.
 """
 
 from __future__ import annotations
 
 import json
 import os
+from collections.abc import Collection
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -27,7 +28,8 @@ class FrozenRun(NamedTuple):
     keys: dict[str, Any]
     source: str  # of the keys, for messages
     entries: list[Entry]
-    digests: dict[str, str]  # see :attr:`everypoint.pipeline.plan.rules.Rules.digests`
+    digests: dict[str, str]  # of the user's files
+    forced: list[str]  # rules and files
 
 
 def pass_on_to_jobs(workflow: Any) -> None:
@@ -36,7 +38,7 @@ def pass_on_to_jobs(workflow: Any) -> None:
     workflow.register_envvars(VARIABLE)
 
 
-def freeze(plan: Plan, keys: dict[str, Any], source: str) -> None:
+def freeze(plan: Plan, keys: dict[str, Any], source: str, forced: Collection[str]) -> None:
     """Write the file for the jobs of this run, and remove those of runs with other options."""
     if plan.config.plugin_code:
         keys = keys | {"plugin_code": plan.config.plugin_code}
@@ -44,7 +46,7 @@ def freeze(plan: Plan, keys: dict[str, Any], source: str) -> None:
     path = Path(CACHE, f"run-{fingerprint_of(ascii([keys, entries]))[:16]}.json")
     for earlier in set(path.parent.glob("run-*.json")) - {path}:
         earlier.unlink(missing_ok=True)
-    values = {"keys": keys, "source": source, "entries": entries, "digests": plan.digests}
+    values = {"keys": keys, "source": source, "entries": entries, "digests": plan.videos.digests, "forced": [*forced]}
     atomic.write_text(path, json.dumps(values, default=str))  # write_json would sort variants, and lose infinities
     os.environ[VARIABLE] = path.as_posix()
 

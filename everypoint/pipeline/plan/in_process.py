@@ -5,8 +5,6 @@ from __future__ import annotations
 import contextlib
 import logging
 import os
-import shutil
-import tempfile
 import weakref
 from collections.abc import Iterator
 from dataclasses import replace
@@ -17,13 +15,18 @@ import cv2
 import torch
 
 from everypoint.applications.segmentation.objects import Objects
-from everypoint.base.artifacts.long_tracks import Labels, labels_key
-from everypoint.base.artifacts.runs.plugin_code import plugin_versions, record_first_code, versioned_runs
+from everypoint.base.artifacts.folder import fingerprint_of
+from everypoint.base.artifacts.long_tracks import labels_key
+from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
+from everypoint.base.artifacts.runs.store import Store
+from everypoint.base.artifacts.scratch import scratch_folder
 from everypoint.base.numerics.modes import default_modes
 from everypoint.config.extensions.functions import passed_functions
 from everypoint.config.extensions.used import plugins_in
 from everypoint.config.load import parse_config
 from everypoint.config.trackers import ModelPreset
+from everypoint.config.variants import runs_of
+from everypoint.correspondences.flow.stored import frames_hash
 from everypoint.data.video.decoding.decode import STILL_FPS
 from everypoint.data.video.decoding.ffmpeg import processors
 from everypoint.data.video.frame_cache import FrameCache
@@ -38,16 +41,13 @@ from everypoint.pipeline.clip.opening import open_footage
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import borrowed_gpu, torch_device
 from everypoint.pipeline.plan.advice import LONG, needs_a_gpu, unproven
-from everypoint.pipeline.plan.preset_jobs import jobs_of, key_of, recipe_of
+from everypoint.pipeline.plan.preset_jobs import jobs_of, recipe_of
 from everypoint.pipeline.stages.framework.declaration import Role, Step, stage_named
 from everypoint.pipeline.stages.framework.job import Recipe
+from everypoint.pipeline.stages.framework.keys import Keys
 from everypoint.pipeline.stages.framework.registry import wanted_steps
 from everypoint.pipeline.stages.framework.runner import Runner
 from everypoint.pipeline.stages.framework.video import Video
-from everypoint.pipeline.stages.framework.video_folder import video_folder, windows_folder
-from everypoint.pipeline.stages.optimize import join, options_of_windows
-from everypoint.pipeline.stages.window import fit_windows
-from everypoint.trackers.windows.ranges import windows_of
 
 logger = logging.getLogger(__name__)
 
@@ -61,6 +61,7 @@ def fit(
     folder: Path | None = None,
     *,
     reuse: bool = True,
+    store: str | os.PathLike[str] | None = None,
 ) -> Clip:
     """Fit the model of a preset, and return the clip that tracks with it. See :func:`everypoint.fit`."""
     meta, frames = footage.meta, footage.frames
@@ -71,17 +72,17 @@ def fit(
     for unused in sorted(passed_functions().keys() - plugins_in(preset).keys() - preset.optimize.extra_losses.keys()):
         logger.warning("the plug-in %s has no effect: no option, such as optimize.extra_losses, names it.", unused)
     with borrowed_gpu(footage.config.device) as device, contextlib.ExitStack() as cleaning:
-        work = Path(tempfile.mkdtemp(prefix="everypoint-")) if folder is None else folder
-        if folder is None:
-            cleaning.callback(shutil.rmtree, work, ignore_errors=True)
-        footage = footage.on(device)
+        work, footage = folder or cleaning.enter_context(scratch_folder()), footage.on(device)
         warn_of_fit(footage, name, preset)
-        record_first_code(work, [preset])
-        recipe = Recipe(jobs_of(name, preset, plugin_versions(work, [preset])))
-        tracks = Step(stage_named("tracks"), Video.of(footage), recipe)
+        tracks = Step(stage_named("tracks"), Video.of(footage), Recipe(jobs_of(name, preset)))
+        given: dict[str, Any] = {"objects": None, "labels": labels}
+        if folder or store:
+            (kept := Store.of(work, store)).register(work)
+            objects_key = fingerprint_of(labels_key(labels, meta)) if labels else ""
+            given |= {"store": kept, "frames": _frames_key(footage), "objects_key": objects_key}
         with _in_callers_process():
-            make = _in_windows if preset.in_windows(len(frames)) else _whole
-            inputs = make(tracks, replace(footage, frames=frames), work, labels)
+            runner = Runner(replace(footage, frames=frames), work, processors(), **given)
+            inputs = runner.input_paths({of: one for of, one in tracks.inputs().items() if of in tracks.job.inputs})
         clip = Clip.of(footage, name, preset, **inputs, reuse=reuse)
         clip.model.inference = stored_options(preset, footage)  # a model in the folder may have had others
         if isinstance(clip.model, WindowedModel):  # its files are read on demand
@@ -95,8 +96,8 @@ def run_stage(stage: str, video: str | os.PathLike[str], folder: str | os.PathLi
 
     ``keys`` are those of a configuration, whose last method is used. Results that ``folder`` has are reused.
     """
-    config, runs = versioned_runs(parse_config(keys, "run_stage"), "run_stage", Path(folder))
-    record_first_code(Path(folder), [run.preset for run in runs.values()])
+    config = parse_config(keys, "run_stage")
+    runs = runs_of(config, "run_stage")
     recipe = recipe_of(list(runs)[-1], runs)
     opened = open_footage(video, STILL_FPS, config.frames.model_dump(), "run_stage", recipe.preset)
     footage = replace(opened, config=config)
@@ -107,7 +108,9 @@ def run_stage(stage: str, video: str | os.PathLike[str], folder: str | os.PathLi
         raise ConfigError(f"{recipe.name} has no stage {stage!r} for {footage.meta.name}", cure=nearest(stage, steps))
     uses_gpu = any(step.stage.gpu_speed for step in steps[stage].with_inputs())
     with _in_callers_process(), borrowed_gpu(config.device if uses_gpu else "cpu") as device:
-        return Path(_runner(footage.on(device), Path(folder)).made(steps[stage]))
+        (store := Store.of(folder, config.store)).register(Path(folder))
+        runner = Runner(footage.on(device), Path(folder), processors(), store, _frames_key(footage))
+        return Path(runner.made(steps[stage]))
 
 
 def warn_of_fit(footage: Footage, name: str, preset: ModelPreset) -> None:
@@ -134,33 +137,10 @@ def _in_callers_process() -> Iterator[None]:
         cv2.setNumThreads(threads[1])
 
 
-def _runner(footage: Footage, folder: Path, **given: Any) -> Runner:
-    """The runner of a video in a folder that other videos may share."""
-    own = video_folder(folder, footage.frames, footage.meta, footage.config.seed)
-    return Runner(footage, own, processors(), **given)
-
-
-def _folder_of_windows(step: Step, footage: Footage, folder: Path, labels: Labels | None) -> Path:
-    """Where the step optimize of a long video keeps its model."""
-    options, objects = options_of_windows(step), labels_key(labels, footage.meta)
-    return windows_folder(
-        folder, footage.meta, lambda of: key_of("windows", step.key, options, of, step.seed, *objects)
-    )
-
-
-def _whole(tracks: Step, footage: Footage, folder: Path, labels: Labels | None) -> dict[str, Any]:
-    """Run the jobs of the preset that its tracker reads; returns their paths."""
-    stored = {name: given for name, given in tracks.inputs().items() if name in tracks.job.inputs}
-    return _runner(footage, folder, objects=None, labels=labels).input_paths(stored)
-
-
-def _in_windows(tracks: Step, footage: Footage, folder: Path, labels: Labels | None) -> dict[str, Any]:
-    """Fit the temporal windows of a long video one after another, and join them."""
-    step, meta = tracks.other("optimize"), footage.meta
-    options, folder = options_of_windows(step), _folder_of_windows(step, footage, folder, labels)
-    if not (model := folder / step.stage.result).exists():
-        windows, parts = windows_of(meta.frames, options["frames"], meta.cuts), folder / "windows"
-        models = fit_windows(step.job, footage, windows, parts, folder / "events", processors(), labels)
-        join(models, meta, options["features"], model)
-        shutil.rmtree(parts, ignore_errors=True)
-    return {"model": model}
+def _frames_key(footage: Footage) -> Key:
+    """The key that the workflow gives to the same frames. Those of an array count by their pixels."""
+    if footage.entry and footage.chosen:
+        return Keys().of(Step(stage_named("frames"), Video.of(footage.with_options(frames=footage.chosen))))
+    if footage.results and (key := load_key(footage.results / "frames" / KEY_FILE)) and key.files:
+        return key
+    return Key.of({"files": frames_hash(footage.frames), "options": footage.meta.as_key}, {})

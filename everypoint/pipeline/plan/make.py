@@ -8,10 +8,9 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from everypoint.base.artifacts.runs.plugin_code import versioned_runs
 from everypoint.config.load import parse_config
 from everypoint.config.user import Config
-from everypoint.config.variants import depth_folders
+from everypoint.config.variants import depth_folders, versioned_runs
 from everypoint.data.assets.registry import registry
 from everypoint.data.video.datasets.registry import LAYOUTS, dataset_clips, warn_of_unread_labels
 from everypoint.data.video.paths import VIDEO_SUFFIXES, is_image_name

@@ -6,6 +6,7 @@ import sys
 from pathlib import Path
 
 from everypoint.applications.report.collect import collect
+from everypoint.base.artifacts.runs.key import KEY_FILE
 from everypoint.errors import EverypointError
 from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.stages.report import write
@@ -20,7 +21,8 @@ def partial(plan: Plan) -> None:
     if not plan.videos.entries:
         return
     results = Path(plan.results)
-    (results / "report" / "summary.json").unlink(missing_ok=True)
+    for name in ("summary.json", KEY_FILE):
+        (results / "report" / name).unlink(missing_ok=True)
     try:
         found = collect(results, plan.all_made(), plan.report_presets(), plan.streamed_sources())
         write(results, found, plan.report_presets(), plan.config.report, **plan.experiment())

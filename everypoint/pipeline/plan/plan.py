@@ -19,11 +19,14 @@ from everypoint.base.artifacts.runs.result import Result
 from everypoint.config.trackers import Preset
 from everypoint.data.video.sources.discover import Entry
 from everypoint.pipeline.jobs.costs import reads_windows
+from everypoint.pipeline.plan.rule_names import RESTORE
 from everypoint.pipeline.plan.rules import Rules
 from everypoint.pipeline.stages.framework.declaration import Step
 from everypoint.pipeline.stages.framework.registry import all_stages
 
 STAGES = (*all_stages(), "report")
+STORED = {name: stage for name, stage in all_stages().items() if stage.stored}
+RULES = (*STAGES, "features_part", *(RESTORE + name for name in STORED))
 SHARDED_LOGS = {"flow": ["flow.{}.*"], "window": ["window.{}.*"], "features": ["features_part.{}.*", "features.{}"]}
 
 
@@ -36,7 +39,13 @@ class Plan(Rules):
 
     def made(self, video: str) -> list[Result]:
         """Every file of one video or shot that the report shows."""
-        return [file for step in self.steps(video) for file in self._targets(step)]
+        if video not in self._made:
+            self._made[video] = [file for step in self.steps(video) for file in self._targets(step)]
+        return self._made[video]
+
+    @functools.cached_property
+    def _made(self) -> dict[str, list[Result]]:
+        return {}
 
     def _targets(self, step: Step) -> Iterator[Result]:
         stage, path = step.stage, functools.partial(self.videos.path, step.video.name)
@@ -75,6 +84,15 @@ class Plan(Rules):
                     yield from (f"export.{key}.{kind}" for kind in self.config.exports)
                 else:
                     yield from (log.format(key) for log in SHARDED_LOGS.get(stage.name, [stage.name + ".{}"]))
+
+    def report_files(self) -> list[str]:
+        """The outputs of the rule report, within the folder of results."""
+        return ["report.html", "metrics.csv", "report/summary.json", *(FILES if self.config.is_experiment else ())]
+
+    def report_parameters(self) -> dict[str, Any]:
+        """The plain parameters of the rule report."""
+        own = {"presets": self.report_presets(), "options": self.config.report.depends()}
+        return own | self.experiment() | {"version": stage_module("report").VERSION}
 
     def tables(self) -> list[str]:
         """The files with the table of an experiment; none for other runs."""

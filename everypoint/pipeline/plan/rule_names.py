@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any
 
+RESTORE = "restore_"  # precedes the name of a stage in that of the rule that copies its results from the store
+
 _ours: dict[str, str] = {}  # by the name in the running workflow
 
 
@@ -19,6 +21,16 @@ def our_name(rule: str) -> str:
     return _ours.get(rule, "")
 
 
+def has_rule(name: str) -> bool:
+    """Whether the running workflow has imported one of our rules."""
+    return name in _ours.values()
+
+
+def stage_of(job: Any) -> str:
+    """The stage whose result one of our jobs computes or restores."""
+    return rule_of(job).removesuffix("_part").removeprefix(RESTORE)  # features_part computes one shard of features
+
+
 def rule_of(job: Any) -> str:
     """The same for the rule of one of Snakemake's jobs."""
     return our_name(job.rule.name)
@@ -26,7 +38,7 @@ def rule_of(job: Any) -> str:
 
 def label_of(job: Any) -> str:
     """A job as users see it: its stage, preset and shard, such as ``window cadex 2 of 4``."""
-    stage = rule_of(job).removesuffix("_part")  # the rule features_part computes one shard of the stage features
+    stage = "restore " * rule_of(job).startswith(RESTORE) + stage_of(job)
     number, _, count = job.wildcards.get("shard", "").partition("of")  # this wildcard is a folder's name, like 2of4
     shard = f"{number} of {count}" if count else ""
     return " ".join(filter(None, (stage, job.wildcards.get("preset"), shard)))

@@ -8,17 +8,18 @@ import os
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, cast
+from typing import Any, NamedTuple, cast
 
 import numpy as np
 
+from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
 from everypoint.base.artifacts.runs.result import Result
+from everypoint.base.artifacts.runs.store import Store
 from everypoint.config.base import Method
 from everypoint.config.cost import Size
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.user import Config
 from everypoint.config.variants import Run
-from everypoint.data.video.sources.growth import snapshot_of
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.expected_files import ExpectedFiles
 from everypoint.pipeline.plan.preset_jobs import recipe_of
@@ -26,8 +27,10 @@ from everypoint.pipeline.plan.videos import Videos
 from everypoint.pipeline.stages.framework.declaration import Frames, Input, Role, Step, stage_named
 from everypoint.pipeline.stages.framework.expected_source import ExpectedSource
 from everypoint.pipeline.stages.framework.job import Job, Recipe
+from everypoint.pipeline.stages.framework.keyed import KeyedResult
+from everypoint.pipeline.stages.framework.keys import Keys, has_optional_weights, weight_file, weights_of
 from everypoint.pipeline.stages.framework.registry import all_stages, wanted_steps
-from everypoint.pipeline.stages.framework.video import Video
+from everypoint.pipeline.stages.framework.video import Video, source_files
 
 
 class PlannedVideo(Video):
@@ -62,26 +65,51 @@ class PlannedVideo(Video):
     def content(self, *paths: Path) -> str:
         return self._videos.content(*paths)
 
-    def identity(self) -> list[str]:
-        return self._videos.identity(self.name)
+    def source_content(self) -> str:
+        return self._videos.source_content(self.name)
+
+    @property
+    def imported_model(self) -> Path:
+        return Path(self._rules.imported(self.name))
 
     def window_jobs(self, recipe: Recipe) -> int:
         return self._rules.window_jobs(self.name, recipe.name)
 
 
-@dataclass(frozen=True)
+class Output(NamedTuple):
+    """What one job writes. ``folder`` also has its wildcards."""
+
+    step: Step
+    folder: Result
+
+    @property
+    def paths(self) -> list[str]:
+        """The outputs of its rule."""
+        return [f"{self.folder}/{name}" for name in self.step.stage.outputs.values()] or [self.folder]
+
+    @property
+    def key_file(self) -> str:
+        """Where its key is recorded. The stage extract shares its folder with scan."""
+        return f"{self.folder}/{'.extract' if self.step.stage.name == 'extract' else ''}{KEY_FILE}"
+
+    @property
+    def is_stored(self) -> bool:
+        """Whether the store keeps it. Of features, it keeps only the joined ones."""
+        return bool(self.step.stage.stored) and not (self.folder.shard and self.step.stage.outputs)
+
+
+@dataclass(eq=False)
 class Rules:
     """The rules of one configuration over the videos that were found.
 
     Methods that take ``wildcards`` are input and parameter functions of rules; they return paths or plain values.
-
-    ``digests`` are those that the user's files had when the driver planned each job, by job.
+    ``finds_weights`` tells whether jobs will have the optional weights; None: if these are in the cache.
     """
 
     config: Config
     videos: Videos
     runs: Mapping[str, Run]  # by the wildcard preset
-    digests: dict[str, str] = field(default_factory=dict, init=False, compare=False)
+    finds_weights: Callable[[], bool] | None = None
     _planned: dict[str, Video] = field(default_factory=dict, init=False, compare=False)
     _windows: dict[tuple[str, str], int] = field(default_factory=dict, init=False, compare=False)
 
@@ -165,6 +193,57 @@ class Rules:
         """Whether the run writes ``frames.npy`` of a video."""
         return not self.videos.is_streamed(video) or any(step.frames() is Frames.ALL for step in self.steps(video))
 
+    # -------------------------------------------------------------------------------------------------- keys
+
+    @functools.cached_property
+    def store(self) -> Store:
+        """The store of the run."""
+        return Store.of(self.results, self.config.store)
+
+    @functools.cached_property
+    def keys(self) -> Keys:
+        """The keys of all steps."""
+        in_cache = functools.partial(has_optional_weights, self.config.assets, download=False)
+        has_weights = functools.cache(self.finds_weights or in_cache)
+
+        def lacks_weights(step: Step, key: Key) -> bool:  # a result that has had them always counts
+            found = load_key(self.videos.path(step.video.name, step.stage.name, step.key, file=KEY_FILE))
+            is_made = found is not None and bool(found.files) and found.digest == key.digest
+            return not (is_made or self.store.has(step.stage.name, key.digest) or has_weights())
+
+        return Keys(lacks_weights)
+
+    def output(self, stage: str, wildcards: Any) -> Output:
+        """What the job of a stage writes. A path may serve as its wildcards, and then tells extract from scan."""
+        video = wildcards.video
+        if stage == "frames" and self.videos.is_streamed(video):
+            stage = "extract" if getattr(wildcards, "inside", "").endswith(".npy") else "scan"
+        step, shard = self.step(stage, wildcards), getattr(wildcards, "shard", "") or getattr(wildcards, "kind", "")
+        folder = step.stage.whole if step.stage.role is Role.DECODING else stage
+        return Output(step, self.videos.path(video, folder, step.key, shard))
+
+    def key(self, output: Output) -> Key:
+        """The key that a result must have."""
+        return self.keys.of(output.step).of_shard(output.folder.shard)
+
+    def keyed(self, output: Output, **more: Any) -> KeyedResult:
+        """A result as its job gets it."""
+        store, name = self.store if output.is_stored else None, os.path.basename(output.key_file)
+        return KeyedResult.of(output.step, self.key(output), Path(output.folder), store, key_name=name, **more)
+
+    def expected_files(self, step: Step) -> list[ExpectedFiles]:
+        """The user's files that a job reads, with the content that its key covers."""
+        videos, entry, is_decoding = self.videos, step.entry, step.stage.role is Role.DECODING
+        paths = [*([] if is_decoding else step.files()), *filter(None, (weight_file(of) for of, _ in weights_of(step)))]
+        expected = [ExpectedFiles([path], videos.content(path), videos.cache) for path in paths]
+        reads_source = is_decoding or (step.stage.stored and "entry" in step.stage.arguments)
+        if reads_source and not entry.is_part:  # other clips may be added to the file of a part
+            files, frames = source_files(entry), step.config.frames
+            content, snapshot = videos.content(*files), videos.snapshot(*files)
+            has_end = bool(frames.max_frames or frames.end_time)
+            expected.append(ExpectedSource(files, content, videos.cache, snapshot, has_end))
+        return expected
+
     # ------------------------------------------------------------------------------------------------- rules
 
     def params(self, stage: str) -> dict[str, Any]:
@@ -173,22 +252,7 @@ class Rules:
         def of_wildcards(value: Callable[[Step], Any]) -> Callable[[Any], Any]:
             return lambda wildcards: value(self.step(stage, wildcards))
 
-        parameters = stage_named(stage).parameters | {"version": Step.version}
-        return {name: of_wildcards(of) for name, of in parameters.items()}
-
-    def expected_files(self, stage: str, wildcards: Any) -> ExpectedFiles:
-        """The user's files that a job reads, with the content for which its result will be recorded."""
-        step = self.step(stage, wildcards)
-        is_shared = step.stage.role is Role.DECODING and step.entry.is_part  # other clips may be added to its file
-        files = [] if is_shared else step.files()
-        if (job := f"{wildcards.video}/{stage}/{step.key}") not in self.digests:
-            self.digests[job] = step.video.content(*files)
-        if step.stage.role is not Role.DECODING:
-            return ExpectedFiles(files, self.digests[job], self.videos.cache)
-        if (snapshot := f"{job}/snapshot") not in self.digests:
-            self.digests[snapshot] = snapshot_of(files)
-        has_end = bool(step.config.frames.max_frames or step.config.frames.end_time)
-        return ExpectedSource(files, self.digests[job], self.videos.cache, self.digests[snapshot], has_end)
+        return {name: of_wildcards(of) for name, of in stage_named(stage).parameters.items()}
 
     def inputs_of(self, stage: str, wildcards: Any) -> dict[str, Any]:
         """The input files of a job, by the arguments of its stage."""
@@ -201,12 +265,15 @@ class Rules:
             inputs["meta"] = meta
         return inputs
 
+    def inputs_read(self, stage: str, wildcards: Any) -> list[Result]:
+        """The same as a list, without the files that no job makes."""
+        found = self.inputs_of(stage, wildcards).values()
+        paths = [path for value in found for path in (value if isinstance(value, list) else [value])]
+        return [path for path in paths if path.stage in all_stages()]
+
     def inputs(self, result: Result) -> list[Result]:
         """What the job of a result reads besides the frames, which every run makes."""
-        found = self._results_read(self.step(result.stage, result), result).values()
-        paths = [path for value in found for path in (value if isinstance(value, list) else [value])]
-        stages = all_stages()
-        return [path for path in paths if path.stage in stages and stages[path.stage].role is not Role.DECODING]
+        return [of for of in self.inputs_read(result.stage, result) if stage_named(of.stage).role is not Role.DECODING]
 
     def _results_read(self, step: Step, wildcards: Any) -> dict[str, Any]:
         """The declared inputs, and the two that only the workflow has: parts of features, and an imported model."""

@@ -51,7 +51,7 @@ def with_nulls(keys: Mapping[str, Any], typed: list[str], prefix: str = "") -> d
 def check_paths(workflow: Any, results: str) -> None:
     """End the process if Snakemake would put results elsewhere than in the folder that the plan and the report read."""
     if workflow.storage_settings.default_storage_provider:
-        why = "jobs keep checkpoints and records beside their results"
+        why = "jobs keep checkpoints and keys beside their results"
         raise ConfigError("a default storage provider cannot be used", why, "set results to a folder that all jobs see")
     if workflow.modifier.modify_path(workflow.pathvars.apply("<results>/report")) != f"{results}/report":
         what = "a module's prefix, replace_prefix or pathvars cannot move the results"

@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-from pathlib import Path
 from typing import Any
 
-from everypoint.pipeline.plan.patches.foreign_records import keep_records_in  # isort: skip - first: it checks Snakemake's version
-from everypoint.base.artifacts.runs.plugin_code import record_first_code
 from everypoint.config.shards import has_shards
 from everypoint.data.assets.datasets import downloads_allowed
 from everypoint.pipeline.plan import changes, driver, flags, frozen, settings
@@ -20,25 +17,27 @@ from everypoint.pipeline.plan.patches.handlers import before_the_first_job
 from everypoint.pipeline.plan.patches.importing import restore_default_target, share_memory_among_our_jobs
 from everypoint.pipeline.plan.patches.invocation import command_line, runs_jobs
 from everypoint.pipeline.plan.patches.profiles import apply_site_profile
-from everypoint.pipeline.plan.patches.replaced import replaced_results
 from everypoint.pipeline.plan.patches.requests import fit_requests
 from everypoint.pipeline.plan.patches.retries import RetryPolicy
 from everypoint.pipeline.plan.patches.scripts import start_from_any_folder
-from everypoint.pipeline.plan.patches.utilities import check_touch
-from everypoint.pipeline.plan.plan import STAGES, Plan
+from everypoint.pipeline.plan.patches.tested import require_tested_snakemake
+from everypoint.pipeline.plan.plan import RULES, Plan
 from everypoint.pipeline.plan.resources.estimate import warn_of_disk
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.resources.placement import is_for_a_cluster
 from everypoint.pipeline.plan.results import hold_lock, open_results
 from everypoint.pipeline.plan.rule_names import register_rules
 from everypoint.pipeline.plan.shards.workflow import ShardRun, checked_plan_of_shards, needs_of
-from everypoint.pipeline.plan.weights import fetch_weights
+from everypoint.pipeline.plan.state import State
+from everypoint.pipeline.plan.weights import fetch_weights, finding_optional_weights
 
+_states: dict[int, State] = {}  # by the id of a workflow, which reads a module once for each `use rule`
 _started: list[Any] = []  # the workflows of this process that have been prepared
 
 
-def load_plan(workflow: Any) -> tuple[Plan, Needs]:
-    """Read the configuration; returns the plan and the resources of its jobs. Jobs on a cluster call this too."""
+def load_plan(workflow: Any) -> tuple[Plan, Needs, State]:
+    """Read the configuration; returns the plan, its resources and its state. Jobs on a cluster call this too."""
+    require_tested_snakemake()
     is_module = not workflow.modifier.is_main_snakefile()
     apply_site_profile(workflow)
     start_from_any_folder()
@@ -49,7 +48,7 @@ def load_plan(workflow: Any) -> tuple[Plan, Needs]:
         driver.share_memory(workflow)
     run = frozen.frozen_run(workflow)
     keys, source = (run.keys, run.source) if run else settings.read_keys(workflow)
-    rules = register_rules((*STAGES, "features_part"), workflow.modifier.avail_rulename)
+    rules = register_rules(RULES, workflow.modifier.avail_rulename)
     announce.announce_warnings()
     sharded = has_shards(keys)
     if workflow.is_main_process and (arguments := command_line()):
@@ -57,7 +56,11 @@ def load_plan(workflow: Any) -> tuple[Plan, Needs]:
     with downloads_allowed(runs_jobs()):
         entries = run.entries if run else None
         plan = checked_plan_of_shards(keys, source) if sharded else driver.checked_plan(keys, source, CACHE, entries)
-    plan.digests.update(run.digests if run else {})
+    plan.videos.digests.update(run.digests if run else {})
+    if workflow.is_main_process:
+        plan.finds_weights = finding_optional_weights(plan.config.assets, download=runs_jobs())
+    deletes = bool(getattr(command_line(), "delete_all_output", False)) and not getattr(command_line(), "dryrun", False)
+    state = _states.setdefault(id(workflow), State(plan, workflow, run.forced if run else (), deletes=deletes))
     workflow.register_pathvars(results=plan.results)
     settings.check_paths(workflow, plan.results)
     is_first = settings.is_first_import(workflow, keys)
@@ -66,16 +69,13 @@ def load_plan(workflow: Any) -> tuple[Plan, Needs]:
     if is_first and not sharded:
         if workflow.is_main_process:
             recommend_shards(plan)  # now, because Snakemake will take minutes to plan so many
-        keep_records_in(plan)
-        announce.announce_jobs(workflow, needs)
+        announce.announce_jobs(workflow, needs, state)
     if workflow.is_main_process:
-        if runs_jobs() and Path(plan.results).is_dir():  # also if there is nothing to do
-            record_first_code(Path(plan.results), plan.presets.values())
         frozen.pass_on_to_jobs(workflow)
         before_the_first_job(workflow, lambda: _start_and_freeze(workflow, needs, keys, source, is_module=is_module))
     runtime = plan.runtime() | {"rules": rules, "submitted": workflow.remote_exec}
     workflow.globals["config"] = keys | {"runtime": runtime}  # a module's may be shared
-    return plan, needs
+    return plan, needs, state
 
 
 def finish_rules(workflow: Any, needs: Needs, former_target: str | None) -> None:
@@ -90,8 +90,7 @@ def _start_and_freeze(workflow: Any, needs: Needs, keys: dict[str, Any], source:
     if not is_module:
         driver.drop_rate_limit(workflow.scheduler)
     start_run(workflow, needs)
-    record_first_code(Path(needs.plan.results), needs.plan.presets.values())
-    frozen.freeze(needs.plan, keys, source)
+    frozen.freeze(_states[id(workflow)].plan, keys, source, _states[id(workflow)].request.forced)
 
 
 def start_run(workflow: Any, needs: Needs) -> None:
@@ -102,23 +101,20 @@ def start_run(workflow: Any, needs: Needs) -> None:
     if any(workflow is other for other in _started):
         return
     _started.append(workflow)
-    flags.check_execution(workflow, sharded=isinstance(needs, ShardRun))
+    flags.check_execution(workflow)
     hold_lock(f"{CACHE}/run.lock")
-    if workflow.touch:
-        check_touch(workflow.persistence)
-        return
     RetryPolicy(workflow.scheduler, only_ours=True)
     if isinstance(needs, ShardRun):
         needs.start()
         closing_summary.follow(workflow)
         return
-    plan, coming = needs.plan, announce.to_be_made(workflow)
-    replaced = replaced_results(workflow, plan)  # before the options of the last run are overwritten
+    state = _states[id(workflow)]
+    plan, coming = state.plan, announce.Coming(workflow)
     open_results(plan)
-    changes.tell(replaced)
+    changes.tell(announce.changes_of(workflow, state))
+    state.prepare(output for _, output in announce.outputs_of(workflow, plan))
     fetch_weights(plan, announce.stages_to_run(workflow))
     warn_of_disk(plan, coming)
     advise(needs, coming)
-    workflow.persistence.keeper.begin()
     fork_jobs()
-    closing_summary.follow(workflow, plan)
+    closing_summary.follow(workflow, state)

@@ -18,16 +18,15 @@ from everypoint.config.cost import Size
 from everypoint.config.load import part
 from everypoint.config.sections import FramesOptions, QueryOptions
 from everypoint.config.user import Config, VideoOptions
-from everypoint.data.video.cache import recall, stamp_of
+from everypoint.data.video.cache import stamp_of
 from everypoint.data.video.datasets.registry import with_protocol_size
-from everypoint.data.video.decoding.tiff import interleaves_ome
-from everypoint.data.video.paths import reordered, source_name
 from everypoint.data.video.sizes import is_streamed, source_sizes, working
 from everypoint.data.video.sources.content import content_of
-from everypoint.data.video.sources.corrections import order_mark
 from everypoint.data.video.sources.discover import Entry
-from everypoint.data.video.sources.names import SHOT, SOURCES
+from everypoint.data.video.sources.growth import snapshot_of
+from everypoint.data.video.sources.names import SHOT
 from everypoint.errors import ArtifactError, InputError, nearest
+from everypoint.pipeline.stages.framework.video import source_files
 
 if TYPE_CHECKING:
     from everypoint.data.video.sources.identity import Part
@@ -40,14 +39,14 @@ UNKNOWN = Size(100, 480, 854)  # of a video whose header tells nothing; its jobs
 class Videos:
     """The entries that were found, and what the configuration changes for each.
 
-    ``cache`` is a folder that remembers what headers and folders of images contained.
+    ``cache`` is a folder that remembers what headers and folders of images contained. ``digests`` are those that the
+    user's files had when the driver first read them.
     """
 
     config: Config
     entries: Mapping[str, Entry]
     cache: Path | None = None
-    _contents: dict[tuple[Path, ...], str] = field(default_factory=dict, init=False, compare=False)
-    _identities: dict[str, list[str]] = field(default_factory=dict, init=False, compare=False)
+    digests: dict[str, str] = field(default_factory=dict, init=False, compare=False)
 
     @functools.cached_property
     def results(self) -> str:
@@ -115,32 +114,22 @@ class Videos:
         """The source of a video or shot."""
         return self.entries[self.parent(name)[0]]
 
-    def is_new(self, name: str) -> bool:
-        """Whether a video has no results yet, nor have its shots."""
-        return not any(os.path.exists(f"{self.results}/{folder}") for folder in (name, f"{name}-shot01"))
-
     def content(self, *paths: Path) -> str:
-        """A digest of files and folders, see :mod:`.sources.content`. Within one plan it stays the same."""
-        if paths not in self._contents:
-            self._contents[paths] = content_of(paths, self.cache)
-        return self._contents[paths]
+        """A digest of files and folders, see :mod:`.sources.content`. Within one run it stays the same."""
+        if (name := "\0".join(map(str, paths))) not in self.digests:
+            self.digests[name] = content_of(paths, self.cache)
+        return self.digests[name]
+
+    def snapshot(self, *paths: Path) -> str:
+        """The state of a recording that may still grow. Within one run it stays the same."""
+        if (name := "\0".join(["", *map(str, paths)])) not in self.digests:
+            self.digests[name] = snapshot_of(paths)
+        return self.digests[name]
 
     def source_content(self, name: str) -> str:
-        """A digest of a video's source. That of a range or of a container's member ignores the rest of its file.
-
-        Earlier releases recorded the digest of the whole file for a range. It stays in use until the file changes.
-        """
+        """A digest of a video's source. That of a range or of a container's member ignores the rest of its file."""
         entry = self.entry(name)
-        if not entry.is_part:
-            return self.content(*entry.files)
-        recorded = self._recorded.get(entry.name)
-        if recorded and not entry.listing.problem and recorded[1] == self.content(entry.path):
-            return recorded[1]
-        return self._parts[entry.name].content
-
-    @functools.cached_property
-    def _recorded(self) -> dict[str, list[Any]]:
-        return recall(Path(self.results, SOURCES), dict[str, list[Any]]) or {}
+        return self._parts[entry.name].content if entry.is_part else self.content(*source_files(entry))
 
     @functools.cached_property
     def _parts(self) -> dict[str, Part]:
@@ -148,21 +137,6 @@ class Videos:
 
         parts = [(entry, self.frames_of(name)) for name, entry in self.entries.items() if entry.is_part]
         return describe_parts(parts, self.cache)
-
-    def identity(self, name: str) -> list[str]:
-        """The name of a video's source and a digest of its content.
-
-        Sources whose frames earlier releases read in a wrong order get further items, so that they are read again.
-        """
-        if name not in self._identities:  # each rule asks, and the answer lists a folder or opens a file
-            entry = self.entry(name)
-            series = entry.kind == "images" and entry.path.is_file()
-            content = self.content(entry.path.parent) if series else self.source_content(name)
-            found = [source_name(entry.kind, entry.path, entry.key), content]
-            misread = reordered(entry.path) if entry.kind == "images" else interleaves_ome(entry.path)
-            marks = "in order of time" if misread else "", order_mark(entry)
-            self._identities[name] = [*found, *filter(None, marks)]
-        return list(self._identities[name])
 
     # ------------------------------------------------------------------------------------------------- sizes
 

@@ -5,34 +5,30 @@ So a run never fails hours later for a missing file, and the nodes of a cluster 
 
 from __future__ import annotations
 
-import contextlib
 import importlib.util
 import logging
 import sys
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from operator import attrgetter
 from typing import Any
 
-from everypoint.base.artifacts import atomic
 from everypoint.config.applications.segmentation import Segmentation
 from everypoint.config.base import Options
 from everypoint.config.depth import DepthAnything, ZoeDepth
 from everypoint.config.features import Vit
 from everypoint.config.matches import CotrackerOptions
-from everypoint.config.trackers import Preset
-from everypoint.config.tracking.semantic import DEFAULT_WEIGHTS, SemanticOptions, without_weights
+from everypoint.config.tracking.semantic import DEFAULT_WEIGHTS, without_weights
 from everypoint.config.trained.packages import COTRACKER, TINY_CUDA_NN, Package
-from everypoint.config.user import Config
 from everypoint.data.assets.cache import cache_folder
 from everypoint.data.assets.fetch import first_address, is_at_hand, is_offline, locate
 from everypoint.data.assets.registry import Asset, registry
-from everypoint.errors import AssetError, EverypointError, ends_with_a_sentence, some
+from everypoint.errors import AssetError, ends_with_a_sentence
 from everypoint.pipeline.plan.plan import Plan, expanded
+from everypoint.pipeline.stages.framework.keys import has_optional_weights, is_optional
 from everypoint.pipeline.stages.framework.registry import all_stages
 from everypoint.trackers.trained.cotracker.install import CURE
 
 Stages = Collection[tuple[str, str]]  # of jobs, each with its key or preset
-WITHOUT_WEIGHTS = '"semantic": "not searched"'  # in the description of tracks
 
 logger = logging.getLogger(__name__)
 
@@ -58,8 +54,7 @@ def _is_timm(name: str, method: Any) -> bool:
 
 def _is_optional(plan: Plan, stages: Stages, name: str) -> bool:
     """Whether these jobs also work without some weights."""
-    users = [method for used, method in _used(plan, stages) if used == name]
-    return name == DEFAULT_WEIGHTS and all(isinstance(method, SemanticOptions) for method in users)
+    return all(is_optional(name, method) for used, method in _used(plan, stages) if used == name)
 
 
 def _used(plan: Plan, stages: Stages) -> Iterator[tuple[str, Any]]:
@@ -79,27 +74,21 @@ def _parts(plan: Plan, name: str, key: str) -> Iterable[Options]:
     return stage.weights(plan.config, job)
 
 
-def gains_from_weights(config: Config, preset: Preset) -> bool:
-    """Whether a preset can run without DINOv2's weights, but finds them now."""
-    search = preset.semantic_search
-    if search is None or search.weights != DEFAULT_WEIGHTS:
-        return False
-    return is_at_hand(registry()[DEFAULT_WEIGHTS], expanded(config.assets))
+def finding_optional_weights(assets: str | None, *, download: bool) -> Callable[[], bool]:
+    """A function that tells whether jobs will have the optional weights. Without ``download``, it assumes one."""
+
+    def finds() -> bool:
+        if has_optional_weights(assets, download=False) or is_offline():
+            return has_optional_weights(assets, download=False)
+        if download:
+            _announce_download(registry()[DEFAULT_WEIGHTS])
+        return not download or has_optional_weights(assets)
+
+    return finds
 
 
-def fitted_without_weights(videos: list[str]) -> str:
-    """The sentence about models that are kept although DINOv2's weights have arrived since."""
-    return (
-        f"The models of {some(videos, 2)} were fitted without DINOv2, whose weights are there now. "
-        "`snakemake --forcerun long_tracks` fits them again; for a long video, force `window`."
-    )
-
-
-def made_without_weights(tracks: str, mark: str) -> bool:
-    """Whether the description in a file of tracks has a ``mark``, such as ``WITHOUT_WEIGHTS``."""
-    with contextlib.suppress(EverypointError):  # the job that reads the file explains that
-        return mark in str(atomic.load_npz(tracks, ["meta"]).get("meta"))
-    return False
+def _announce_download(item: Asset) -> None:
+    logger.warning("First use: a download of %s.", _described(item), extra={"in_summary": False})
 
 
 def packages_of(plan: Plan, stages: Stages) -> list[Package]:
@@ -157,7 +146,7 @@ def fetch_weights(plan: Plan, stages: Stages) -> None:
     for name in weights_of(plan, stages):
         item = registry().get(name)
         if item and item.sources and not (is_offline() or item.needs_acceptance or is_at_hand(item, folder)):
-            logger.warning("First use: a download of %s.", _described(item), extra={"in_summary": False})
+            _announce_download(item)
         try:
             locate(name, folder)
         except AssetError as error:

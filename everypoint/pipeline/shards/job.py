@@ -20,7 +20,7 @@ from everypoint.pipeline.dataset.layout import DONE, FAILED, UNFINISHED, Layout
 from everypoint.pipeline.plan.lists.selection import source_text
 from everypoint.pipeline.plan.shards.orders import Order
 from everypoint.pipeline.plan.shards.stored import last_try
-from everypoint.pipeline.plan.shards.tasks import Task, source_bytes
+from everypoint.pipeline.plan.shards.tasks import Task, has_key, source_bytes
 from everypoint.pipeline.shards.store import KEEPS_TRACKS, ShardStore
 from everypoint.pipeline.shards.supervisor import Supervisor
 
@@ -97,7 +97,7 @@ def _is_valid(order: Order, task: Task, row: Mapping[str, Any]) -> bool:
 
 
 def _has_same_files(task: Task, row: Mapping[str, Any]) -> bool:
-    return row["stamp"] == task.stamp or row["content"] in task.contents()
+    return row["stamp"] == task.stamp or row["content"] == task.content()
 
 
 def _refresh_row(order: Order, task: Task, store: ShardStore) -> bool:
@@ -115,7 +115,7 @@ def _refresh_row(order: Order, task: Task, store: ShardStore) -> bool:
 
 def _track(task: Task, upcoming: Task | None, store: ShardStore, supervisor: Supervisor) -> None:
     """Track a clip and journal its result. The ``upcoming`` one is decoded meanwhile."""
-    row, started = _identity(task) | {"content": next(task.contents()), "options": task.options.digest}, time.time()
+    row, started = _identity(task) | {"content": task.content(), "options": task.options.digest}, time.time()
     row |= {"version": task.options.version, "finished": started, "shots": 0 if task.shot else None}
     store.add(row | {"status": UNFINISHED, "cause": INTERRUPTED})  # the next record replaces it
     outcome, tracks = supervisor.track(task, upcoming)
@@ -128,10 +128,10 @@ def _track(task: Task, upcoming: Task | None, store: ShardStore, supervisor: Sup
 
 
 def _is_same_clip(task: Task, row: Row) -> bool:
-    """Whether earlier tracks may still be those of a clip: its files are unchanged, or out of reach for now."""
+    """Whether earlier tracks may still be those of a clip: it has their key, or its files are out of reach for now."""
     entry = task.entry
     is_readable = all(os.access(path, os.R_OK) for path in (entry.path, entry.queries) if path)
-    return not is_readable or bool(entry.listing.problem) or _has_same_files(task, row)
+    return has_key(row, task) and (not is_readable or bool(entry.listing.problem) or _has_same_files(task, row))
 
 
 def _identity(task: Task) -> Row:

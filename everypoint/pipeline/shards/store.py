@@ -2,7 +2,7 @@
 
 Publishing replaces the files of tracks, then the table, and then deletes the journal. A job that is killed between
 these steps leaves the journal, from which the next one repeats them. Before finished tracks are replaced or removed,
-they are copied into a second journal, which keeps one generation per clip.
+they are copied into a second journal, which lies in the store until ``everypoint clean``.
 """
 
 from __future__ import annotations
@@ -164,12 +164,10 @@ class ShardStore:
         self._verified.add(part)
 
     def _tidy_up(self) -> None:
-        """Drop older generations and temporary files, and note that the files have been checked."""
-        latest = {}
-        for record in self._previous.records:
-            if record.header.get("finished") != self.rows.get(record.header["name"], {}).get("finished"):
-                latest[record.header["name"]] = record
-        self._previous.keep_only(list(latest.values()))
+        """Drop restored results and temporary files, and note that the files have been checked."""
+        records = {(of.header["name"], of.header.get("finished")): of for of in self._previous.records}
+        restored = {(name, row.get("finished")) for name, row in self.rows.items()}
+        self._previous.keep_only([record for name, record in records.items() if name not in restored])
         for path in itertools.starmap(self._path, self._files):
             if is_modified(path, self._table):
                 os.utime(path, ns=(self._table.stat().st_mtime_ns,) * 2)

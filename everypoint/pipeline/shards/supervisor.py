@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-import tempfile
+import contextlib
 from pathlib import Path
 
+from everypoint.base.artifacts.scratch import scratch_folder
 from everypoint.base.host import system
 from everypoint.base.host.worker import Worker, WorkerEndedError
 from everypoint.errors import ResourceError, shown
@@ -23,7 +24,7 @@ class Supervisor:
     def __init__(self, order: Order, device: str, threads: int) -> None:
         self._settings = {"config": order.config, "preset": order.preset, "device": device, "threads": threads}
         self._worker: Worker | None = None
-        self._scratch = Path()
+        self._scratch, self._cleaning = Path(), contextlib.ExitStack()
 
     def track(self, task: Task, upcoming: Task | None = None) -> tuple[Row, bytes]:
         """The columns that tracking a clip gives, and the bytes of its ``tracks.npz`` if it is done.
@@ -52,7 +53,7 @@ class Supervisor:
         return row, (self._scratch / "tracks.npz").read_bytes() if row["status"] == DONE else b""
 
     def _start(self) -> Worker:
-        self._scratch = Path(tempfile.mkdtemp(prefix="everypoint-"))  # in TMPDIR, which is on the node's own disk
+        self._scratch = self._cleaning.enter_context(scratch_folder())  # in TMPDIR, on the node's own disk
         self._worker = Worker(WORKER, self._settings | {"scratch": str(self._scratch)}, scratch=self._scratch)
         try:
             self._worker.call("ready")
@@ -65,6 +66,7 @@ class Supervisor:
         if worker := self._worker:
             self._worker = None
             worker.close()
+            self._cleaning.close()
 
 
 def _crash(task: Task, ending: WorkerEndedError, is_opened: bool) -> Row:

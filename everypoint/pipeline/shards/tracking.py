@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.read_errors import retried
+from everypoint.base.artifacts.runs.store import Store
 from everypoint.base.artifacts.stored_tracks import load_tracks, stored_arrays
 from everypoint.config.load import parse_config
 from everypoint.config.trackers import ModelPreset
@@ -106,7 +107,8 @@ class ClipRunner:
 
     @retried
     def _run_stages(self, opened: OpenedClip) -> dict[str, Any]:
-        runner = Runner(opened.footage, self._folder, self._threads, table=None)
+        store = Store.of(self._folder, self._config.store) if self._config.store else None
+        runner = Runner(opened.footage, self._folder, self._threads, store, table=None)
         steps = shard_steps(Video.of(opened.footage, opened.task.shot), self._recipe)
         paths = {step.stage.name: runner.made(step) for step in steps}
         tracks = load_tracks(paths["tracks"])

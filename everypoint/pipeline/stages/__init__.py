@@ -4,8 +4,8 @@
   outputs, options and arguments; see :func:`everypoint.pipeline.jobs.job.arguments_of`.
 * ``STAGE`` declares these, with the user's files, weights, device and cost; see ``declaration``. The rules, shards,
   estimates and downloads all follow from it.
-* ``VERSION`` is raised when the stage would now write something else. Cheap results are then made again. Expensive
-  ones and those of shards are kept until the user asks for the update.
+* ``VERSION`` is raised when the stage would now write something else. Its results and all later ones are then made
+  again, so raise that of an expensive stage only to correct it.
 
 ``framework/`` declares the stages, finds them, and runs them in one process. Modules import torch and the like inside
 ``run``, because the workflow reads every declaration before it starts.

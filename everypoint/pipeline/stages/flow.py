@@ -6,19 +6,19 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from everypoint.base.artifacts.folder import fingerprint_of
-from everypoint.base.artifacts.video import load_frames, load_meta
+from everypoint.base.artifacts.video import load_frames
 from everypoint.config.base import method_from
 from everypoint.config.flow import FlowMethod
 from everypoint.pipeline.jobs.device import prepare
 from everypoint.pipeline.jobs.shards import shard_of
-from everypoint.pipeline.stages import frames as frames_stage
 from everypoint.pipeline.stages.framework.declaration import JOB_OPTIONS, Role, Stage
 
 VERSION = 1
 
 
-def run(*, frames: str, options: Mapping[str, Any], shard: str, output: str, device: str, threads: int) -> None:
+def run(
+    *, frames: str, options: Mapping[str, Any], shard: str, output: str, device: str, threads: int, digest: str = ""
+) -> None:
     """Write the flows of one shard as a folder. Finished source frames of an earlier, killed try are kept."""
     from everypoint.correspondences.flow.stored import compute_flows
 
@@ -29,7 +29,7 @@ def run(*, frames: str, options: Mapping[str, Any], shard: str, output: str, dev
         shard_of(shard),
         Path(output),
         prepare(device, threads, network=method.needs_device),
-        fingerprint_of([load_meta(folder).as_key, frames_stage.VERSION, VERSION]),
+        digest,
     )
 
 

@@ -12,13 +12,14 @@ import numpy as np
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.video import Read, VideoMeta, write_video
 from everypoint.config.sections import FramesOptions
-from everypoint.data.video.sources.corrections import had_wrong_intervals
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 from everypoint.pipeline.jobs import costs
-from everypoint.pipeline.stages.framework.declaration import ENTRY, SHOT, SOURCE, Frames, Role, Stage, Step
+from everypoint.pipeline.stages.framework.declaration import ENTRY, SHOT, Frames, Role, Stage, Step
+from everypoint.pipeline.stages.framework.video import source_files
 
 VERSION = 3
+PIXELS_VERSION = 1  # counts for expensive stages in place of VERSION: raising it fits all models again
 
 logger = logging.getLogger(__name__)
 
@@ -64,22 +65,15 @@ def _options(step: Step) -> dict[str, Any]:
     return {name: value for name, value in options.depends().items() if name not in unread}
 
 
-def _source(step: Step) -> list[Path]:
-    """The files or the folder with the frames. The entry of a series of images names its first one."""
-    entry = step.entry
-    return [entry.path.parent if entry.kind == "images" and entry.path.is_file() else entry.path, *entry.further]
-
-
 STAGE = Stage(
     __name__,
     role=Role.DECODING,
-    corrections=lambda step: int(had_wrong_intervals(step.video.entry)),
     frames=Frames.NONE,
     inputs={"shots": "shots"},
     outputs={"frames": "frames.npy", "meta": "video.json"},
     targets=lambda _: ["video.json"],
     options={"options": _options},
-    files=_source,
-    arguments=ENTRY | SOURCE | SHOT,
+    files=lambda step: source_files(step.entry),
+    arguments=ENTRY | SHOT,
     cost=lambda step: costs.frames(step.video.size, step.video.source_size),
 )

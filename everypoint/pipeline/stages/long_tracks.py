@@ -1,7 +1,6 @@
 """Stage long_tracks: thousands of tracks with their visibility, from which a motion model learns.
 
 It computes ResNet's features itself, because it needs three stages of the network and the stage features stores one.
-Its origin still includes the options of that stage, so that finished models stay valid.
 """
 
 from __future__ import annotations
@@ -92,7 +91,7 @@ STAGE = Stage(
     outputs={"long_tracks": "long_tracks.npz"},
     options=JOB_OPTIONS | SEED,
     files=job_files,
-    arguments=JOB | {"file": job_file, "unused": lambda _: ""},  # the origins of finished models include it
+    arguments=JOB | {"file": job_file},
     weights=lambda _, job: networks_of(job.of),
     cost=lambda step: costs.long_tracks(step.video.size, step.job.of),
     imports=("everypoint.motion.fit", "everypoint.trackers.clip"),

@@ -1,6 +1,6 @@
 """Stage networks: the part of the stage long_tracks that keeps a GPU busy, if that is a job of its own.
 
-The job exists only where it gets a GPU. It is no part of a result's origin, so a folder of results moves between a
+The job exists only where it gets a GPU. It is no part of the long tracks' key, so results move between a
 laptop and a cluster without new fits.
 """
 
@@ -40,6 +40,7 @@ STAGE = Stage(
     per="key",
     role=Role.EXPENSIVE,
     part_of="long_tracks",
+    kept=(),
     options=JOB_OPTIONS | SEED,
     files=job_files,
     arguments=JOB | {"file": job_file},

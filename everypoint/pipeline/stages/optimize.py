@@ -9,6 +9,7 @@ from typing import Any
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.long_tracks import Labels
+from everypoint.base.artifacts.runs.fit_log import SNAPSHOTS
 from everypoint.base.artifacts.video import VideoMeta, load_meta
 from everypoint.base.artifacts.window_models import save_windows
 from everypoint.config.depth import ZoeDepth
@@ -22,6 +23,7 @@ from everypoint.pipeline.jobs.device import prepare
 from everypoint.pipeline.stages.framework.declaration import (
     ENTRY,
     JOB,
+    JOB_OPTIONS,
     SEED,
     Frames,
     Inputs,
@@ -31,7 +33,7 @@ from everypoint.pipeline.stages.framework.declaration import (
     job_files,
     stage_named,
 )
-from everypoint.pipeline.stages.framework.job import Job, window_options
+from everypoint.pipeline.stages.framework.job import Job
 
 VERSION = 3
 
@@ -55,6 +57,7 @@ def run(
     annotated: Entry | None = None,
     features: str | None = None,
     video: str = "",
+    digest: str = "",
 ) -> None:
     """Write ``model.pt``, ``train.jsonl`` and TensorBoard events into the folder of ``output``.
 
@@ -82,11 +85,11 @@ def run(
     folder = Path(output).parent
     finished = Path(start) if start else None
     truth = read_annotations(annotated, described) if annotated and chosen.optimize.score_every else None
-    data, versions = Path(long_tracks or matches), job.options.get("plugin_code")
+    data = Path(long_tracks or matches)
     name = annotated.name if annotated else video
     more = PluginInputs(name, Path(features) if features else None, _array_files(job, name, annotated))
     images = Path(frames).parent
-    optimize(data, images, chosen, folder, place, seed, prior, preset, known, finished, truth, versions, more)
+    optimize(data, images, chosen, folder, place, seed, prior, preset, known, finished, truth, digest, more)
 
 
 def _array_files(job: Job, video: str, entry: Entry | None) -> dict[str, Path]:
@@ -126,13 +129,6 @@ def fit_inputs(step: Step, inputs: Inputs) -> Inputs:
     return inputs | ({"start": Step(stage_named("optimize"), step.video, start).result()} if start else {})
 
 
-def options_of_windows(step: Step) -> dict[str, Any]:
-    """All that temporal windows depend on. They run the earlier stages themselves, so the user's files count here."""
-    video = step.video
-    paths = [path for job in step.job.with_inputs() for path in job.user_paths(video.parent, video.entry)]
-    return window_options(step.job) | ({"files": video.content(*paths)} if paths else {})
-
-
 def corrections(step: Step) -> int:
     """1 if CaDeX++ learns from matches with ZoeDepth's prior, which was corrected to its authors' scale; else 0."""
     preset, model = step.job.of, step.job.of.model
@@ -140,10 +136,10 @@ def corrections(step: Step) -> int:
     return int(is_published and isinstance(preset.depth, ZoeDepth))
 
 
-def _options(step: Step) -> dict[str, Any]:
-    if _joins(step):
-        return options_of_windows(step)
-    return step.job.options | ({"files": step.content()} if step.job.arrays else {})
+def _files(step: Step) -> list[Path | None]:
+    """The arrays of plug-ins, and the annotations that score snapshots."""
+    entry = step.video.entry
+    return [*job_files(step), entry.annotations if entry and step.job.of.optimize.score_every else None]
 
 
 def _joins(step: Step) -> bool:
@@ -165,9 +161,9 @@ STAGE = Stage(
     choose_inputs=_inputs,
     outputs={"model": "model.pt", "training": "train.jsonl"},
     targets=lambda _: ["train.jsonl"],
-    options={"options": _options} | SEED,
-    files=job_files,
-    files_in_options=True,  # a further parameter would fit all finished models again
+    options=JOB_OPTIONS | SEED,
+    files=_files,
+    kept=("model.pt", "train.jsonl", "events", SNAPSHOTS),
     arguments=JOB | {"annotated": ENTRY["entry"]},
     gpu_speed=60.0,
     needs_device=lambda step: not _joins(step),

@@ -19,7 +19,7 @@ from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
 from everypoint.pipeline.stages.framework.declaration import ENTRY, JOB_OPTIONS, SHOT, Role, Stage, Step
 from everypoint.pipeline.stages.framework.video import job_footage
-from everypoint.pipeline.stages.tracks import TRACKER_INPUTS, frames_of_tracker, original_of
+from everypoint.pipeline.stages.tracks import TRACKER_INPUTS, frames_of_tracker, imported_model, original_of
 
 VERSION = 7
 
@@ -116,7 +116,7 @@ STAGE = Stage(
     frames=frames_of_tracker,
     inputs=TRACKER_INPUTS,
     options=JOB_OPTIONS | {"paint": _paint},
-    files=lambda step: [step.entry.propagate],
+    files=lambda step: [step.entry.propagate, imported_model(step)],
     arguments=ENTRY | SHOT | {"original": original_of},
     weights=lambda config, _: [config.objects] if config.paint.mask_method == "sam2" else [],
     gpu_speed=2.0,  # as fast as its threads

@@ -22,7 +22,6 @@ from everypoint.data.video.datasets.base import Reader
 from everypoint.data.video.datasets.registry import reader_of, scored_labels
 from everypoint.data.video.paths import shown
 from everypoint.data.video.sources.badja import is_joints, read_joints
-from everypoint.data.video.sources.content import content_of
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 from everypoint.pipeline.clip.footage import Footage
@@ -30,7 +29,7 @@ from everypoint.pipeline.clip.label_arguments import check_stride
 from everypoint.pipeline.clip.objects import objects_in
 from everypoint.pipeline.clip.queries import Queries, grid_queries, masks_of, place_points, refill_of
 from everypoint.pipeline.jobs import costs
-from everypoint.pipeline.stages.framework.declaration import ENTRY, SHOT, SOURCE, Frames, Inputs, Stage, Step
+from everypoint.pipeline.stages.framework.declaration import ENTRY, SHOT, Frames, Inputs, Stage, Step
 
 VERSION = 3
 LABELS_MB_PER_SECOND = 30.0  # of the memory that reading a data set's labels takes
@@ -202,6 +201,13 @@ def _files(step: Step) -> list[Path | None]:
     return [entry.annotations, entry.queries, mask, scale]
 
 
+def _ignored(step: Step) -> list[str]:
+    """The options of the grid, if a file has the points. A shot in which it has none gets a grid."""
+    names = "grid", "query_frame", "refill", "max_points", "random", "moving", "every", "horizon", "seed"
+    has_points = step.entry.queries and step.config.frames.on_cut != "split"
+    return [f"queries.{name}" for name in names] if has_points else []
+
+
 def _cost(step: Step) -> Cost:
     cost, reader = costs.small(step.video.size, 60.0 * step.video.points + NOTES), reader_of(step.video.entry)
     if reader is None or step.entry.annotations is None:
@@ -225,7 +231,7 @@ STAGE = Stage(
     },
     files=_files,
     excerpt=lambda step: step.entry.queries and surroundings(step.entry.queries, step.entry.path.absolute()),
-    no_content=content_of([]),
-    arguments=ENTRY | SOURCE | SHOT,
+    ignored=_ignored,
+    arguments=ENTRY | SHOT,
     cost=_cost,
 )

@@ -10,6 +10,7 @@ from everypoint import __version__
 from everypoint.applications.report.collect import collect
 from everypoint.applications.report.data import VideoReport
 from everypoint.applications.report.experiment import Experiment
+from everypoint.applications.report.experiment_tables import FILES
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.runs.result import Result
 from everypoint.config.sections import ReportOptions
@@ -46,5 +47,7 @@ def run(
     """Write ``report.html`` (``page``), ``metrics.csv`` beside it and ``summary.json``, which lists what they show."""
     results = Path(page).parent
     videos = collect(results, made, presets, sources)
+    for name in () if experiment else FILES:  # the table of an earlier run
+        (results / name).unlink(missing_ok=True)
     write(results, videos, presets, ReportOptions.model_validate(dict(options)), experiment)
     atomic.write_json(summary, {"everypoint": __version__, "presets": list(presets), "videos": list(made)})

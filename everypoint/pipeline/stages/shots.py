@@ -13,7 +13,7 @@ from everypoint.config.sections import FramesOptions
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 from everypoint.pipeline.stages import frames
-from everypoint.pipeline.stages.framework.declaration import ENTRY, SOURCE
+from everypoint.pipeline.stages.framework.declaration import ENTRY
 
 VERSION = 3
 
@@ -43,5 +43,5 @@ STAGE = dataclasses.replace(
     inputs={},
     outputs={"listing": "shots.json"},
     targets=lambda _: (),
-    arguments=ENTRY | SOURCE,
+    arguments=ENTRY,
 )

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+import dataclasses
 import shutil
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from everypoint.base.artifacts.stored_tracks import save_tracks, save_tracks_csv
+from everypoint.base.artifacts.runs.key import UNFINISHED
+from everypoint.base.artifacts.stored_tracks import load_tracks, save_tracks, save_tracks_csv
 from everypoint.config.cost import Cost
 from everypoint.config.trackers import PluginPreset, parse_preset
-from everypoint.data.video.sources.corrections import had_wrong_intervals
 from everypoint.data.video.sources.discover import Entry
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.objects import objects_in
@@ -43,6 +44,7 @@ def run(
     objects: str | None = None,
     geometry: str | None = None,
     footage: Footage | None = None,
+    digest: str = "",
 ) -> None:
     """Write ``tracks.npz`` (``output``) and ``tracks.csv`` (``table``) of one video and preset."""
     from everypoint.applications.reconstruction.result import load_geometry
@@ -54,7 +56,7 @@ def run(
         footage, frames or meta, frames, entry or original, resized=original is None, device=device, seed=seed
     )
     video = footage.meta
-    unfinished = Path(output).with_name("-".join([f"unfinished-{VERSION}", *options.get("plugin_code", {}).values()]))
+    unfinished = Path(output).with_name(f"{UNFINISHED}{digest}")
     stored: dict[str, Any] = {"model": model, "flow": flow, "features": features}
     clip = Clip.of(footage, preset, chosen, **stored, reuse=False, threads=threads, unfinished=unfinished)
     request = load_request(queries)
@@ -63,6 +65,20 @@ def run(
         save_tracks_csv(table, result)
     save_tracks(output, result)
     shutil.rmtree(unfinished, ignore_errors=True)
+
+
+def relabel(folder: Path, video: str, preset: str) -> None:
+    """Give tracks from the store the names of this video and preset, and write their table."""
+    tracks, names = load_tracks(folder / "tracks.npz"), {"video": video, "preset": preset}
+    if not names.items() <= tracks.meta.items():
+        tracks = dataclasses.replace(tracks, meta=tracks.meta | names)
+        save_tracks(folder / "tracks.npz", tracks)
+    save_tracks_csv(folder / "tracks.csv", tracks)
+
+
+def imported_model(step: Step) -> Path | None:
+    """The published checkpoint with which a preset tracks."""
+    return step.video.imported_model if step.recipe.preset.reads_checkpoint else None
 
 
 def frames_of_tracker(step: Step) -> Frames:
@@ -93,11 +109,13 @@ TRACKER_INPUTS = {"model": "optimize", "flow": "flow", "features": "features", "
 STAGE = Stage(
     __name__,
     per="preset",
-    corrections=lambda step: int(had_wrong_intervals(step.video.entry)),
     frames=frames_of_tracker,
     inputs=TRACKER_INPUTS | {"geometry": "geometry", "queries": "queries"},
     outputs={"tracks": "tracks.npz", "table": "tracks.csv"},
+    kept=("tracks.npz",),
+    relabel=relabel,
     options=JOB_OPTIONS | SEED,
+    files=lambda step: [imported_model(step)],
     arguments=ENTRY | {"original": original_of},
     weights=lambda _, job: [] if job.of.fits_model else [job.of],  # a fitted model needs none
     gpu_speed=8.0,

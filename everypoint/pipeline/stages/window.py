@@ -9,15 +9,15 @@ import dataclasses
 import logging
 import os
 import shutil
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 
 from everypoint.base.artifacts import atomic
-from everypoint.base.artifacts.folder import fingerprint_of, sha256_of
 from everypoint.base.artifacts.long_tracks import Labels, labels_from
+from everypoint.base.artifacts.runs.key import UNFINISHED
 from everypoint.base.artifacts.stored_tracks import Tracks, save_tracks
 from everypoint.base.artifacts.video import VideoMeta, load_meta
 from everypoint.base.artifacts.window_models import name_of
@@ -34,11 +34,20 @@ from everypoint.pipeline.clip.opening import frames_for
 from everypoint.pipeline.clip.runs import parent_of
 from everypoint.pipeline.jobs.shards import shard_of
 from everypoint.pipeline.stages import depth, features, flow, long_tracks, matches, optimize, sparse
-from everypoint.pipeline.stages.framework.declaration import ENTRY, JOB, SEED, Frames, Role, Stage, Step, stage_named
+from everypoint.pipeline.stages.framework.declaration import (
+    ENTRY,
+    JOB,
+    JOB_OPTIONS,
+    SEED,
+    Frames,
+    Role,
+    Stage,
+    Step,
+    stage_named,
+)
 from everypoint.pipeline.stages.framework.job import Job, Recipe
 from everypoint.pipeline.stages.framework.runner import Runner
 from everypoint.pipeline.stages.framework.video import Video
-from everypoint.pipeline.stages.framework.video_folder import video_folder
 from everypoint.trackers.windows.ranges import windows_of
 
 VERSION = 1 + sum(stage.VERSION for stage in (depth, features, flow, long_tracks, matches, optimize, sparse))
@@ -50,7 +59,6 @@ def run(
     *,
     meta: str,
     job: Job,
-    options: Mapping[str, Any],
     seed: int,
     shard: str,
     output: str,
@@ -61,19 +69,21 @@ def run(
     objects: str | None = None,
     start: str | None = None,
     footage: Footage | None = None,
+    labels: Labels | None = None,
+    digest: str = "",
 ) -> None:
     """Write the model and the training log of each window of a shard into the folder ``output``.
 
-    ``job`` is the preset's job of the stage optimize, and ``options`` all that its result depends on. A try that was
-    killed continues in the stage that it had reached. ``start`` is a model to train further.
+    ``job`` is the preset's job of the stage optimize. A try that was killed continues in the stage that it had
+    reached. ``start`` is a model to train further. Objects come from the stage's listing ``objects``, or as ``labels``.
     """
     footage = footage or Footage(frames_for(meta, frames, entry), load_meta(Path(meta).parent), entry)
-    footage, video, work = footage.with_options(device=device, seed=seed), footage.meta, Path(f"{output}.unfinished")
-    windows = windows_of(video.frames, options["frames"], video.cuts).of_job(*shard_of(shard))
-    finished = [sha256_of(start)] if start else []
-    folder = work / fingerprint_of([options, video.as_key, seed, VERSION, *finished])[:12]
-    events, labels = Path(output).with_name("events"), optimize.labels_in(objects, video)
-    models = fit_windows(job, footage, windows, folder, events, threads, labels, start)
+    footage, video = footage.with_options(device=device, seed=seed), footage.meta
+    windows = windows_of(video.frames, job.of.window_frames, video.cuts).of_job(*shard_of(shard))
+    work, events = Path(output).with_name(f"{UNFINISHED}{digest}"), Path(output).with_name("events")
+    models = fit_windows(
+        job, footage, windows, work, events, threads, labels or optimize.labels_in(objects, video), start
+    )
     shutil.rmtree(output, ignore_errors=True)
     with atomic.atomic_path(output) as temporary:
         temporary.mkdir()
@@ -118,9 +128,14 @@ def _fit(
     from everypoint.data.video.views import window
 
     footage = dataclasses.replace(whole, frames=window(whole.frames, chosen), meta=_meta_of(whole.meta, chosen))
-    folder = video_folder(work, footage.frames, footage.meta, footage.config.seed)
+    folder = work / str(chosen.start)
     name = parent_of(whole.meta.name)
-    given = {"objects": None, "labels": labels_from(labels, chosen.start), "start": start, "whole": whole.meta}
+    given: dict[str, Any] = {
+        "objects": None,
+        "labels": labels_from(labels, chosen.start),
+        "start": start,
+        "whole": whole.meta,
+    }
     runner = Runner(footage, folder, threads, file=_own_tracks(job, name, whole, chosen, folder), **given)
     runner.store_frames()
     getattr(whole.frames, "close", lambda: atomic.release(whole.frames))()  # the stages read their own copy
@@ -172,7 +187,9 @@ STAGE = Stage(
     frames=Frames.ON_DEMAND,
     inputs={"objects": "objects"},
     choose_inputs=optimize.fit_inputs,
-    options={"options": optimize.options_of_windows} | SEED,
+    runs_inputs=True,
+    options=JOB_OPTIONS | SEED | {"window_frames": lambda step: step.job.of.window_frames},
+    files=lambda step: [path for job in step.jobs() for path in job.user_paths(step.video.parent, step.video.entry)],
     arguments=ENTRY | JOB,
     weights=_weights,
     gpu_speed=60.0,

@@ -5,7 +5,6 @@ from types import SimpleNamespace
 
 import pytest
 
-from everypoint.base.artifacts.runs import plugin_code
 from everypoint.config.extensions.digest import source_digest
 
 FILES = {
@@ -81,17 +80,3 @@ def test_other_packages_count_if_they_belong_to_the_project(line, place, tmp_pat
         digests.add(source_digest("probe", "track"))
     assert len(digests) == 1 + IMPORTS[line]
     assert len({digest.partition("+")[0] for digest in digests}) == 1  # that of earlier releases
-
-
-@pytest.mark.parametrize("name", ["loss", "tracker mine"])
-def test_results_from_before_the_wider_digest_stay_until_an_edit(name, tmp_path, monkeypatch):
-    def version(digest):
-        monkeypatch.setattr(plugin_code, "plugins_in", lambda: {name: lambda: digest})
-        found = plugin_code.plugin_versions(tmp_path, [])[name]
-        plugin_code.record_first_code(tmp_path, [])
-        return found
-
-    stored = version("a")
-    assert version("a+b") == stored
-    assert len({stored, version("a+c"), version("d+b")}) == 3
-    assert version("a+b") == stored

@@ -169,9 +169,10 @@ def test_an_interrupted_fit_keeps_its_finished_windows(tmp_path, monkeypatch):
 def test_long_tracks_of_another_video_are_refused_before_the_training(tmp_path, monkeypatch):
     options = made.small("motion-model", 1)
     everypoint.fit(FRAMES[:4], device="cpu", options=options, folder=tmp_path)
-    (path,) = tmp_path.rglob("long_tracks.npz")
+    (path,) = tmp_path.glob("long_tracks/*/long_tracks.npz")
     save_long_tracks(path, made.exact_tracks(count=9))
-    next(tmp_path.rglob("model.pt")).unlink()
+    for model in tmp_path.rglob("model.pt"):
+        model.unlink()
     monkeypatch.setattr(TrackTrainer, "step", None)
     with pytest.raises(ArtifactError, match=r"another video: they cover 10 frames of 96x64, and \S+ has 4 of 96x64"):
         everypoint.fit(FRAMES[:4], device="cpu", options=options, folder=tmp_path)

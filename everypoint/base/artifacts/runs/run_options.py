@@ -18,7 +18,7 @@ from everypoint.errors import EverypointError
 
 FILE = "run-options.json"
 FORMER = "config.yaml"  # of `everypoint run`; results of earlier releases have only this
-OF_THE_MACHINE = {"videos", "dataset", "results", "assets", "apptainer_image", "jobs", "shards", "recompute_outdated"}
+OF_THE_MACHINE = {"videos", "dataset", "results", "assets", "apptainer_image", "jobs", "shards", "store"}
 RENAMED = {"chain-multi": "quick", "cpu": "quick", "fast": "quick", "best": "quick"}  # presets in stored options
 DELETED = ("planes", "best-model")  # whose models track by the options in their own files
 
@@ -28,6 +28,9 @@ logger = logging.getLogger(__name__)
 def save_run_options(results: Path, config: Config) -> None:
     """Write the options of a run that differ from the defaults and affect its results."""
     options = config.model_dump(mode="json", exclude=OF_THE_MACHINE, exclude_defaults=True)
+    options |= (
+        {"store": str(Path(config.store).expanduser().absolute())} if config.store else {}
+    )  # for everypoint clean
     atomic.write_json(results / FILE, options | {"methods": list(config.methods)})  # whose default depends on variants
 
 

@@ -1,4 +1,4 @@
-"""Results that a run has replaced or found damaged. They stay in hidden folders until ``everypoint clean``."""
+"""Results that a run has found damaged. They stay in hidden folders until ``everypoint clean``."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pathlib import Path
 
 from everypoint.base.host import system
 
-FOLDER = ".previous"  # beside the result, so that deleting a result's folder leaves nothing to restore
+FOLDER = ".damaged"
 FREEING = "`everypoint clean` frees that space"
 
 

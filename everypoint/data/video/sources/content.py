@@ -1,28 +1,29 @@
 """Identify a user's files by their content: other content is always noticed, a touch or a copy never matters.
 
-Large files are identified by their size and 64 evenly spaced pieces, because planning cannot read terabytes of video.
-What was read is remembered until the size or a time of a file changes.
+Files are read whole. Their digest is remembered until the size, a time or the inode of one of them changes.
 """
 
 from __future__ import annotations
 
+import contextlib
+import functools
 import hashlib
 import os
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from stat import S_ISREG
 from typing import NamedTuple
 
-from pydantic import BaseModel
-
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.folder import sha256_of
 from everypoint.base.artifacts.read_errors import is_transient, retried
 from everypoint.base.host import system
-from everypoint.data.video.cache import AT_ONCE, recall, remember
+from everypoint.data.video.cache import AT_ONCE
+from everypoint.errors import ResourceError
 
-CACHE = "content"  # folder with one small file per video
-PIECES, PIECE = 64, 1 << 16  # files of up to 4 MB are read whole
+CACHE = "contents.txt"  # a line per video or file: digests of its paths, of their stamps, and of its content
 YOUNG = 3.0  # s; two writes within one clock tick of a file system (2 s at most, on FAT) have the same time
 
 
@@ -37,11 +38,44 @@ class _File(NamedTuple):
         return [self.status.st_size, self.status.st_mtime_ns, self.status.st_ctime_ns, self.status.st_ino]
 
 
-class _Record(BaseModel):
-    """What is remembered of a video."""
+class _Cache:
+    """The digests that this process knows. With a file, it starts with those of earlier ones and appends its own."""
 
-    stamp: str
-    content: str
+    def __init__(self, file: Path | None) -> None:
+        self._file, lines = file, []
+        with contextlib.suppress(OSError):
+            lines = file.read_text("ascii", "replace").splitlines() if file else []
+        rows = (line.split() for line in lines if line.endswith("."))  # a killed process may leave half a line
+        self._known = {row[0]: (row[1], row[2]) for row in rows if len(row) == 4}
+        if file and len(lines) > 2 * len(self._known) + 100:
+            with contextlib.suppress(ResourceError):
+                atomic.write_text(file, "".join(map(self._line, self._known)))
+
+    def _line(self, name: str) -> str:
+        return f"{name} {' '.join(self._known[name])} .\n"
+
+    def digest(self, name: str, files: Sequence[_File], read: Callable[[], tuple[str, bool]]) -> str:
+        """The remembered digest of some files, or that of ``read``, which also tells whether all were readable."""
+        name, stamp = _digest(name)[:24], _digest(repr([(file.name, file.stamp) for file in files]))[:24]
+        if (known := self._known.get(name)) and known[0] == stamp:
+            return known[1]
+        started = time.time()
+        digest, is_complete = read()
+        if is_complete and all(abs(started - file.status.st_mtime) > YOUNG for file in files):
+            self._known[name] = stamp, digest
+            if self._file:
+                with contextlib.suppress(OSError):  # the files are then read again next time
+                    self._file.parent.mkdir(parents=True, exist_ok=True)
+                    with open(self._file, "a", encoding="ascii") as cache:
+                        cache.write(self._line(name))
+        return digest
+
+
+_cache_in = functools.lru_cache(8)(_Cache)
+
+
+def _cache(folder: Path | None) -> _Cache:
+    return _cache_in(folder and folder.absolute() / CACHE)
 
 
 @retried
@@ -52,20 +86,30 @@ def content_of(paths: Sequence[Path], cache_folder: Path | None = None) -> str:
     needs it explains the error.
     """
     files = [file for path in paths for file in _files(path)]
-    stamp = _digest(repr([(file.name, file.stamp) for file in files]))
-    key = _digest("\0".join(map(str, paths)))[:32]
-    cache = cache_folder and cache_folder / CACHE / f"{key}.json"
-    known = cache and recall(cache, _Record)
-    if known and known.stamp == stamp:
-        return known.content
-    with ThreadPoolExecutor(max_workers=AT_ONCE) as pool:
-        hashes = list(pool.map(_hash, files))
+    name = "\0".join(map(os.path.abspath, paths))
+    return _cache(cache_folder).digest(name, files, lambda: _content(files, _hash))
+
+
+def content_by(paths: Sequence[Path], hash_of: Callable[[Path], str]) -> str:
+    """The same with another hash of each file, and without a cache."""
+    return _content([file for path in paths for file in _files(path)], hash_of)[0]
+
+
+def cached_sha256(path: Path, cache_folder: Path | None) -> str:
+    """The SHA-256 of a file; empty if it cannot be read."""
+    name = f"sha256 {os.path.abspath(path)}"
+    return _cache(cache_folder).digest(name, _files(path), lambda: (digest := _hash(path), bool(digest)))
+
+
+def _content(files: Sequence[_File], hash_of: Callable[[Path], str]) -> tuple[str, bool]:
+    paths = [file.path for file in files]
+    if len(paths) > 1:
+        with ThreadPoolExecutor(max_workers=AT_ONCE) as pool:
+            hashes = list(pool.map(hash_of, paths))
+    else:
+        hashes = list(map(hash_of, paths))
     parts = [(file.name, file.status.st_size, value) for file, value in zip(files, hashes, strict=True)]
-    content = _digest(repr(parts))[:16]
-    now = time.time()
-    if cache and all(hashes) and all(abs(now - file.status.st_mtime) > YOUNG for file in files):
-        remember(cache, {"stamp": stamp, "content": content}, "the contents of videos are")
-    return content
+    return _digest(repr(parts))[:16], all(hashes)
 
 
 def _digest(text: str) -> str:
@@ -86,19 +130,10 @@ def _files(path: Path) -> list[_File]:
     return [file for file in found if S_ISREG(file.status.st_mode)]
 
 
-def _hash(file: _File) -> str:
-    """Hex sha256 of a file, or of pieces of a large one; empty if it cannot be read."""
-    digest, size = hashlib.sha256(), file.status.st_size
-    starts = range(0, size, PIECE)
-    if len(starts) > PIECES:
-        starts = [(size - PIECE) * piece // (PIECES - 1) for piece in range(PIECES)]
+def _hash(path: Path) -> str:
     try:
-        with open(file.path, "rb") as data:
-            for start in starts:
-                data.seek(start)
-                digest.update(data.read(PIECE))
+        return sha256_of(path)
     except OSError as error:
         if is_transient(error):
             raise
         return ""
-    return digest.hexdigest()

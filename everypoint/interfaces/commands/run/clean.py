@@ -1,40 +1,115 @@
-"""``everypoint clean``: frees the space of the results that runs have set aside."""
+"""``everypoint clean``: deletes what no results folder uses, and what abandoned jobs have left."""
 
 from __future__ import annotations
 
+import collections
+import contextlib
 import dataclasses
+import os
+from collections.abc import Iterator
 from pathlib import Path
+from typing import Any, NamedTuple
 
 from everypoint.base.artifacts.atomic import disk_error
+from everypoint.base.artifacts.runs import run_options
+from everypoint.base.artifacts.runs.key import KEY_FILE, UNFINISHED, load_key
 from everypoint.base.artifacts.runs.set_aside import FOLDER, remove
-from everypoint.errors import InputError, shown, some
+from everypoint.base.artifacts.runs.store import REPLACED, USERS, Store
+from everypoint.base.artifacts.scratch import remove_abandoned
+from everypoint.data.video.cache import recall
+from everypoint.errors import InputError, ResourceError, shown, some
 from everypoint.pipeline.dataset.assignment import Assignment
 from everypoint.pipeline.dataset.layout import is_dataset
+from everypoint.pipeline.plan.plan import STORED
 from everypoint.pipeline.plan.resources.estimate import amount
 from everypoint.pipeline.plan.results import SOURCES, check_free
 
-DEPTH = 3  # of the deepest folder of a result: VIDEO/STAGE/KEY
+DEPTH = 3  # of the deepest folder of a result's files: VIDEO/STAGE/KEY
+SET_ASIDE = (FOLDER, ".previous")  # earlier releases wrote the second
+PATHS_SHOWN = 20
 
 
-def clean(results: Path, *, dry_run: bool = False) -> str:
-    """Delete replaced, removed and damaged results, and return a sentence about it. Current results stay."""
-    if not _is_results(results):
-        raise InputError(f"{shown(results)} is not a folder of results", cure="name the one that a run has written")
-    folders, foreign = [], set()
-    for depth in range(DEPTH + 1):
-        for folder in filter(Path.is_dir, results.glob("[!.]*/" * depth + FOLDER)):
-            if boundary := _boundary(results, folder):
-                foreign.add(shown(boundary))
-            else:
-                folders.append(folder)
-    sentence = _delete(results, folders, dry_run)
-    if foreign:
-        sentence += f" Links and other folders of results are left alone: {some(sorted(foreign), 3)}."
-    return sentence
+class Unused(NamedTuple):
+    """A file or folder that may be deleted, unless a job holds the lock of ``stage`` and ``digest`` in ``store``."""
+
+    kind: str
+    path: Path
+    store: Store | None = None
+    stage: str = ""
+    digest: str = ""
+
+
+def clean(folder: Path, *, dry_run: bool = False) -> str:
+    """Delete what is unused in a folder of results and its store, or in a store alone. Returns a list of it."""
+    notes: list[str] = []
+    if _is_results(folder):
+        stores = _stores_of(folder)
+        unused = list(_in_results(folder, stores, notes))
+    elif (folder / USERS).is_dir():
+        stores, unused = [Store(folder)], []
+    elif (Store.of(folder).root / USERS).is_dir():  # the folder of everypoint.fit
+        stores, unused = [Store.of(folder)], []
+    else:
+        raise InputError(f"{shown(folder)} is not a folder of results", cure="name the one that a run has written")
+    unused += [item for store in stores for item in _in_store(store, notes)]
+    sizes = {item: size for item in unused if (size := _delete(item, notes, dry_run=dry_run)) is not None}
+    if not dry_run:
+        remove_abandoned()
+        if any(item.kind == "replaced tracks" for item in sizes) and (assignment := Assignment.load(folder)).removed:
+            dataclasses.replace(assignment, removed={}).save(folder)
+    return "\n".join([*_listing(folder, sizes, dry_run=dry_run), *notes])
 
 
 def _is_results(folder: Path) -> bool:
     return is_dataset(folder) or (folder / SOURCES).is_file()
+
+
+def _is_running(results: Path) -> bool:
+    try:
+        check_free(results)
+    except (ResourceError, OSError):  # the lock of a colleague's folder may not be opened
+        return True
+    return False
+
+
+def _stores_of(results: Path) -> list[Store]:
+    """The store inside a folder of results, and the one that its last run has shared."""
+    shared = (recall(results / run_options.FILE, dict[str, Any]) or {}).get("store")
+    stores = [Store.of(results)] if not Store.of(results).root.is_symlink() else []
+    if isinstance(shared, str) and results.resolve() in dict(Store(Path(shared)).users()):
+        stores.append(Store(Path(shared)))
+    return list({store.root.resolve(): store for store in stores}.values())
+
+
+def _in_results(results: Path, stores: list[Store], notes: list[str]) -> Iterator[Unused]:
+    """Damaged files, replaced tracks of shards, and the checkpoints that the last run does not continue."""
+    if _is_running(results):
+        notes.append(f"A run is using {shown(results)}, so its checkpoints and what it has set aside stay.")
+        return
+    store, foreign = stores[-1] if stores else Store.of(results), set()
+    wanted = dict(store.users()).get(results.resolve(), set())
+    found = [Unused("replaced tracks", Store.of(results).root / REPLACED)]
+    for pattern in ("[!.]*/" * depth + name for depth in range(DEPTH + 1) for name in SET_ASIDE):
+        found += [Unused("set aside", path) for path in results.glob(pattern)]
+    for stage in STORED:
+        for pattern in (f"{UNFINISHED}*", "*.unfinished", "checkpoints", ".*.partial"):
+            for path in results.glob(f"[!.]*/{stage}/*/{pattern}"):
+                key = load_key(path.with_name(KEY_FILE)) if pattern == "checkpoints" else None
+                digest = key.digest if key else path.name.removeprefix(UNFINISHED)
+                if digest not in wanted and not (wanted and pattern == ".*.partial" and _has_wanted(path, wanted)):
+                    found.append(Unused("unfinished work", path, store, stage, digest))
+    for item in (item for item in found if item.path.is_dir()):
+        if boundary := _boundary(results, item.path):
+            foreign.add(shown(boundary))
+        else:
+            yield item
+    if foreign:
+        notes.append(f"Links and other folders of results are left alone: {some(sorted(foreign), 3)}.")
+
+
+def _has_wanted(partial: Path, wanted: set[str]) -> bool:
+    """Whether the last run may still want the shard of flows that is being collected in a folder."""
+    return any(key.endswith(f"-{partial.name.split('.')[1]}") for key in wanted)
 
 
 def _boundary(results: Path, folder: Path) -> Path | None:
@@ -48,18 +123,62 @@ def _boundary(results: Path, folder: Path) -> Path | None:
     return None
 
 
-def _delete(results: Path, folders: list[Path], dry_run: bool) -> str:
-    if not folders:
-        return f"Nothing is set aside in {shown(results)}."
-    size = amount(sum(path.stat().st_size for folder in folders for path in folder.rglob("*") if path.is_file()))
-    if dry_run:
-        return f"{size} are set aside in {shown(results)}."
-    check_free(results)
-    for folder in folders:
+def _in_store(store: Store, notes: list[str]) -> Iterator[Unused]:
+    """The entries that no results folder shows, and that no run wants at present."""
+    folders = [(stage, path) for stage in STORED for path in sorted(store.folder(stage).glob("*/"))]
+    used: set[str] = set()  # read after the entries, so that one which appears meanwhile stays
+    for results, wanted in store.users():
         try:
-            remove(folder)
+            used |= set(_shown_keys(results)) | (wanted if _is_running(results) else set())
+        except PermissionError:
+            notes.append(f"{shown(store.root)} is left alone, because its user {shown(results)} cannot be read.")
+            return
+    for stage, path in folders:
+        is_partial = path.name.endswith(".partial")
+        digest = path.name.split(".")[1] if is_partial else path.name
+        is_entry = (path / KEY_FILE).exists() or "-replaced-" in digest
+        if (is_partial or (is_entry and digest not in used)) and not (path.is_symlink() or path.parent.is_symlink()):
+            yield Unused("unfinished work" if is_partial else f"unused results of {stage}", path, store, stage, digest)
+
+
+def _shown_keys(folder: Path, depth: int = DEPTH + 1) -> Iterator[str]:
+    """The keys of the results below a folder, also of those that jobs are making."""
+    if key := load_key(folder / KEY_FILE):
+        yield key.digest
+    with contextlib.suppress(FileNotFoundError, NotADirectoryError), os.scandir(folder) as items:
+        inner = [Path(item) for item in items if depth and item.is_dir() and not item.name.startswith(".")]
+        for path in inner:
+            yield from _shown_keys(path, depth - 1)
+
+
+def _delete(item: Unused, notes: list[str], *, dry_run: bool) -> int | None:
+    """Delete something unless a job is using it, and return its size in bytes."""
+    store = None if dry_run else item.store
+    with store.locked(item.stage, item.digest, wait=False) if store else contextlib.nullcontext(True) as is_free:
+        if not is_free:
+            return None
+        try:
+            size = sum(path.stat().st_size for path in item.path.rglob("*") if path.is_file())
+            if not dry_run:
+                (item.path / KEY_FILE).unlink(missing_ok=True)  # first, so that no run takes the rest for a result
+                remove(item.path)
+        except FileNotFoundError:  # its job has just finished with it
+            return None
+        except PermissionError:
+            notes.append(f"You may not delete {shown(item.path)}.")
+            return None
         except OSError as error:
-            raise disk_error(folder, error) from error
-    if (assignment := Assignment.load(results)).removed:
-        dataclasses.replace(assignment, removed={}).save(results)
-    return f"Freed {size} in {shown(results)}."
+            raise disk_error(item.path, error) from error
+    return size
+
+
+def _listing(folder: Path, sizes: dict[Unused, int], *, dry_run: bool) -> list[str]:
+    if not sizes:
+        return [f"Nothing is unused in {shown(folder)}."]
+    largest, kinds = sorted(sizes, key=sizes.__getitem__, reverse=True), collections.Counter[str]()
+    for item, size in sizes.items():
+        kinds[item.kind] += size
+    lines = [f"{amount(sizes[item]):>9}  {shown(item.path)}" for item in largest[:PATHS_SHOWN]]
+    lines += [f"and {len(sizes) - PATHS_SHOWN} smaller folders"] * (len(sizes) > PATHS_SHOWN)
+    total, parts = amount(kinds.total()), ", ".join(f"{kind} {amount(size)}" for kind, size in kinds.most_common())
+    return [*lines, f"{total} can be freed: {parts}." if dry_run else f"Freed {total}: {parts}."]

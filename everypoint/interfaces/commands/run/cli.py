@@ -28,11 +28,6 @@ def register(subparsers: argparse._SubParsersAction) -> None:
     run.add_argument("videos", nargs="*", metavar="VIDEOS", help=VIDEOS)
     _add_keys(run)
     run.add_argument("--cores", type=core_count, metavar="N", help="CPU cores to use (default: all)")
-    run.add_argument(
-        "--recompute-outdated",
-        action="store_true",
-        help="recompute frames, flows and models if an update has corrected their stage",
-    )
     run.add_argument("-n", "--dry-run", action="store_true", help="only show what would be done")
     run.add_argument("-v", "--verbose", action="store_true", help="show everything that Snakemake prints")
     run.set_defaults(run=run_folder)
@@ -42,9 +37,9 @@ def register(subparsers: argparse._SubParsersAction) -> None:
     demo.add_argument("--cores", type=core_count, metavar="N", help="CPU cores to use (default: all)")
     demo.add_argument("-v", "--verbose", action="store_true", help="show everything that Snakemake prints")
     demo.set_defaults(run=run_demo)
-    clean = subparsers.add_parser("clean", help="delete the tracks and models that runs have replaced and set aside")
-    clean.add_argument("results", nargs="?", metavar="RESULTS", help="the folder of results (default: as configured)")
-    clean.add_argument("-n", "--dry-run", action="store_true", help="only show how much space that frees")
+    clean = subparsers.add_parser("clean", help="list and delete stored results that no results folder uses")
+    clean.add_argument("results", nargs="?", metavar="RESULTS", help="results, or a store (default: as configured)")
+    clean.add_argument("-n", "--dry-run", action="store_true", help="only list them")
     clean.set_defaults(run=run_clean)
     _register_estimate(subparsers)
     _register_config(subparsers)
@@ -60,6 +55,7 @@ def _add_keys(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--methods", nargs="+", metavar="PRESET", help="presets to run, instead of those configured")
     parser.add_argument("--results", metavar="FOLDER", help="where results go (default: as configured)")
+    parser.add_argument("--store", metavar="FOLDER", help="a store of expensive results to share (docs/reruns.md)")
     parser.add_argument("--config", type=Path, metavar="FILE", help="a configuration to start from")
     parser.add_argument("--device", choices=["auto", "cpu", "cuda"], help="where networks and optimisers run")
     parser.add_argument("--geometry", action="store_true", help="also solve cameras and depth (docs/geometry.md)")
@@ -111,12 +107,11 @@ def snakemake(
     cores: int | None = None,
     extra: tuple[str, ...] = (),
     verbose: bool = False,
-    lenient: bool = False,
     sharded: bool = False,
 ) -> int:
     """Run the workflow with one configuration file; returns its exit code.
 
-    ``verbose`` shows what Snakemake prints. With ``lenient``, failed jobs do not count as an error.
+    ``verbose`` shows what Snakemake prints.
     """
     from everypoint.config.load import read_yaml
     from everypoint.interfaces.commands.run.watch import STOPPED, run, watch
@@ -132,18 +127,15 @@ def snakemake(
     command += ["--workflow-profile", str(files / "profiles" / "default"), "--cores", str(cores or "all"), *extra]
     environment = {**os.environ, "PYTHONSAFEPATH": "1"}
     view = ShardView if sharded else View
-    code = run(command, env=environment) if verbose else watch(command, environment, lenient, view)
+    code = run(command, env=environment) if verbose else watch(command, environment, view)
     if code >= STOPPED:
         print("Stopped. Finished work is kept; repeat the command to resume.", file=sys.stderr)
-    elif lenient and verbose:  # only Snakemake's own output tells what has failed
-        return 0
     return code
 
 
 def run_folder(arguments: argparse.Namespace) -> int:
     """Run the workflow on a folder of videos."""
-    keys = keys_of(arguments) | ({"recompute_outdated": True} if arguments.recompute_outdated else {})
-    return run_keys(keys, cores=arguments.cores, dry_run=arguments.dry_run, verbose=arguments.verbose)
+    return run_keys(keys_of(arguments), cores=arguments.cores, dry_run=arguments.dry_run, verbose=arguments.verbose)
 
 
 def run_keys(keys: dict[str, Any], *, cores: int | None = None, dry_run: bool = False, verbose: bool = False) -> int:
@@ -152,7 +144,6 @@ def run_keys(keys: dict[str, Any], *, cores: int | None = None, dry_run: bool = 
     from everypoint.config.load import parse_config
     from everypoint.config.reference.generate import dump_yaml
     from everypoint.config.shards import has_shards
-    from everypoint.pipeline.plan.patches.origins import DECODING
     from everypoint.pipeline.plan.results import HEADER, check_free, check_results
 
     results, sharded = Path(parse_config(keys, "the command line").results).expanduser(), has_shards(keys)
@@ -162,16 +153,12 @@ def run_keys(keys: dict[str, Any], *, cores: int | None = None, dry_run: bool = 
             check_free(results)  # before its configuration is replaced
         file = (Path(elsewhere) if dry_run else results) / "config.yaml"
         atomic.write_text(file, HEADER + dump_yaml(keys))
-        if keys.get("recompute_outdated") and not (dry_run or sharded):
-            print("First the frames:", flush=True)  # only new frames show whether models are outdated too
-            if code := snakemake(file, cores=cores, extra=("--until", *DECODING), verbose=verbose, lenient=True):
-                return code
         extra = ("--dry-run", *(() if verbose else ("--quiet", "rules", "host", "reason"))) if dry_run else ()
         return snakemake(file, cores=cores, extra=extra, verbose=verbose or dry_run, sharded=sharded)
 
 
 def run_clean(arguments: argparse.Namespace) -> None:
-    """Delete what has been set aside in a folder of results."""
+    """Delete what is unused in a folder of results and its store."""
     from everypoint.interfaces.commands.run.clean import clean
 
     results = arguments.results or _base(None).get("results", "results")
@@ -209,6 +196,7 @@ def _estimate_of_shards(keys: dict[str, Any], source: str) -> list[str]:
 def keys_of(arguments: argparse.Namespace) -> dict[str, Any]:
     """The keys of a run: those of the configuration, changed by the command line."""
     asked = {key: getattr(arguments, key) for key in ("videos", "dataset", "methods", "results", "device")}
+    asked["store"] = getattr(arguments, "store", None)
     if recordings := getattr(arguments, "join", None):
         from everypoint.data.video.sources.recording import rows_to_join
 

@@ -17,10 +17,13 @@ from typing import Any
 
 from rich.console import Console
 
+from everypoint.base.artifacts.atomic import free_bytes
 from everypoint.base.artifacts.runs import events
 from everypoint.base.artifacts.runs.result import record_path
+from everypoint.base.artifacts.scratch import scratch_folder
 from everypoint.base.host import system
 from everypoint.base.host.system import handling
+from everypoint.errors import ResourceError
 from everypoint.pipeline.plan.display.view import View
 from everypoint.pipeline.plan.results import make_folder
 
@@ -30,22 +33,22 @@ FULL = 10**6  # bytes: a disk with less space is full
 TAIL = 20  # lines of the log that are shown when no job explains the end
 STOPPED = 128  # added to the number of the signal, as shells do
 UNMEASURED = "Benchmark: "  # begins a warning of Snakemake that it could not measure a job, which only the log needs
+TEMPORARY = ("TMPDIR", "TEMP", "TMP")
 STOPS = system.STOPS
 
 
-def watch(command: list[str], environment: Mapping[str, str], lenient: bool = False, kind: type[View] = View) -> int:
+def watch(command: list[str], environment: Mapping[str, str], kind: type[View] = View) -> int:
     """Run Snakemake in the working directory and show how the run goes.
 
-    Returns what :func:`run` returns. With ``lenient``, a run in which only jobs have failed returns 0. ``kind``
-    is the class of the view.
+    Returns what :func:`run` returns. ``kind`` is the class of the view.
     """
     log = Path(f".snakemake/log/{datetime.now():%Y-%m-%dT%H%M%S.%f}.{os.getpid()}.everypoint.log")
     make_folder(log.parent, "start everypoint in a folder of yours")
     view = kind(Console(), time.time())
     warned: set[str] = set()
     with (
-        tempfile.TemporaryDirectory(prefix="everypoint-", ignore_cleanup_errors=True) as temporary,
-        contextlib.closing(events.Reader(Path(temporary) / "events.jsonl")) as reader,
+        _temporary_folder() as temporary,
+        contextlib.closing(events.Reader(temporary / "events.jsonl")) as reader,
         log.open("xb") as output,
         view,
     ):
@@ -59,7 +62,7 @@ def watch(command: list[str], environment: Mapping[str, str], lenient: bool = Fa
                 view.take(event)
             view.refresh(time.time())
 
-        environment = {**environment, events.VARIABLE: str(reader.path)}
+        environment = {**environment, events.VARIABLE: str(reader.path), **dict.fromkeys(TEMPORARY, str(temporary))}
         code = run(command, look, env=environment, stdout=output, stderr=subprocess.STDOUT)
         if code < STOPPED:  # after a signal the last events are about jobs that were stopped, not about failures
             look()
@@ -75,7 +78,18 @@ def watch(command: list[str], environment: Mapping[str, str], lenient: bool = Fa
     if code and (full := _full(".", view.status.results)):
         view.say(f"The disk of {full} is full. Free some space, then run the same command again.")
     view.say(f"The log of Snakemake is {log}")
-    return 0 if lenient and code < STOPPED and view.status.in_state("failed") else code
+    return code
+
+
+@contextlib.contextmanager
+def _temporary_folder() -> Iterator[Path]:
+    """The folder for the temporary files of a run, which also goes if the run is stopped."""
+    with contextlib.suppress(OSError):
+        if free_bytes(folder := os.environ.get("TMPDIR") or tempfile.gettempdir()) < FULL:
+            cure = "free some space, or set TMPDIR to another folder"
+            raise ResourceError(f"the disk of the temporary folder {folder} is full", cure=cure)
+    with scratch_folder() as scratch:
+        yield scratch
 
 
 def _full(*folders: str) -> str:

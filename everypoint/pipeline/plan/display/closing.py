@@ -11,11 +11,12 @@ import time
 from typing import Any
 
 from everypoint.base.artifacts.runs import events
+from everypoint.pipeline.plan.display.announce import described
 from everypoint.pipeline.plan.display.job_logs import cpu_fall_backs, recorded_cause
 from everypoint.pipeline.plan.display.status import Status
 from everypoint.pipeline.plan.display.view import summary
-from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.plan.rule_names import label_of, rule_of
+from everypoint.pipeline.plan.state import State
 
 
 class ClosingSummary(logging.Handler):
@@ -24,7 +25,7 @@ class ClosingSummary(logging.Handler):
     def __init__(self) -> None:
         super().__init__(logging.WARNING)
         self._warnings: list[str] = []
-        self._run: tuple[Any, Plan | None, str] | None = None  # the workflow, its plan and its working directory
+        self._run: tuple[Any, State | None, str] | None = None  # the workflow, its state and its working directory
         self._started = 0.0
 
     def listen(self) -> None:
@@ -41,12 +42,12 @@ class ClosingSummary(logging.Handler):
         self._started = time.time()
         atexit.register(self._print)  # so early that it runs after the exit handlers of Snakemake's plug-ins
 
-    def follow(self, workflow: Any, plan: Plan | None = None) -> None:
+    def follow(self, workflow: Any, state: State | None = None) -> None:
         """Call this when the first job starts. Without it, as in a dry run or a job, nothing is printed.
 
-        Without a plan, as for shards, which have their own summary, only the warnings are printed.
+        Without a state, as for shards, which have their own summary, only the warnings are printed.
         """
-        self._run = workflow, plan, os.getcwd()
+        self._run = workflow, state, os.getcwd()
 
     def emit(self, record: logging.LogRecord) -> None:
         if getattr(record, "in_summary", True):
@@ -55,18 +56,19 @@ class ClosingSummary(logging.Handler):
     def _print(self) -> None:
         if self._run is None:
             return
-        workflow, plan, folder = self._run
+        workflow, state, folder = self._run
         with contextlib.chdir(folder):  # Snakemake has left its --directory by now
             jobs = filter(workflow.dag.finished, workflow.dag.needrun_jobs(exclude_finished=False))
             lines = [*dict.fromkeys(self._warnings), *cpu_fall_backs(str(job.log[0]) for job in jobs if job.log)]
-            if plan is not None and (status := status_of(workflow, plan)).jobs:
+            if state is not None and (status := status_of(workflow, state)).jobs:
                 lines = summary(status, time.time() - self._started, lines)
         sys.stderr.write("".join(f"{line}\n" for line in lines))
 
 
-def status_of(workflow: Any, plan: Plan) -> Status:
+def status_of(workflow: Any, state: State) -> Status:
     """The state of each job of a run that has ended."""
-    dag, status = workflow.dag, Status(plan.results, plan.videos.all_parts(), list(plan.presets), tables=plan.tables())
+    dag, plan = workflow.dag, state.plan
+    status = Status(**described(plan))
     jobs = {str(job.log[0]): job for job in dag.needrun_jobs(exclude_finished=False) if job.log and rule_of(job)}
     status.apply({"event": "jobs", "jobs": [_describe(log, job) for log, job in sorted(jobs.items())]})
     for log, job in jobs.items():
@@ -78,8 +80,8 @@ def status_of(workflow: Any, plan: Plan) -> Status:
         for log in causes or logs:  # in a group, only the job with a record has failed
             status.jobs[log].state, status.jobs[log].sentence = "failed", causes.get(log, "")
     for video in status.videos:  # a flag such as --until or --batch may have left their jobs out
-        tracks = (plan.videos.path(video, "tracks", run, file="tracks.npz") for run in plan.runs_of(video))
-        if not all(map(os.path.exists, tracks)):
+        tracks = (plan.output("tracks", plan.videos.path(video, "tracks", run)) for run in plan.runs_of(video))
+        if not all(plan.keyed(output).is_finished() for output in tracks):
             status.untracked.add(video)
     return status
 

@@ -67,6 +67,7 @@ class Status:
     presets: list[str] = field(default_factory=list)
     jobs: dict[str, Job] = field(default_factory=dict)  # by log
     tables: list[str] = field(default_factory=list)  # the files of an experiment's table
+    stages: dict[str, list[str]] = field(default_factory=dict)  # whose results the run wants, by video
     untracked: set[str] = field(default_factory=set)  # the videos whose tracks are missing at the end
     _of: dict[str | None, list[Job]] = field(default_factory=dict)  # by video
     _furthest: dict[str, float] = field(default_factory=dict)  # the largest share of a video that was shown
@@ -76,7 +77,7 @@ class Status:
         if event["event"] == "plan":
             for name in ("results", "videos", "presets"):
                 setattr(self, name, event[name])
-            self.tables = event.get("tables", [])
+            self.tables, self.stages = event.get("tables", []), event.get("stages", {})
         elif event["event"] == "jobs":
             for job in (Job(**values) for values in event["jobs"] if values["log"] not in self.jobs):
                 self.jobs[job.log] = job
@@ -106,6 +107,13 @@ class Status:
         share, left = progress(self.of(video), now, paces)
         self._furthest[video] = max(share, self._furthest.get(video, 0.0))
         return self._furthest[video], left
+
+    def offers(self, video: str, stage: str, preset: str = "") -> bool:
+        """Whether the files of a stage are results of this run: it wants them, and has left none of them unfinished."""
+        wanted = self.stages.get(video) or self.stages.get(video.rpartition("-shot")[0])
+        job = self.jobs.get(f"{self.results}/{video}/logs/{'.'.join(filter(None, (stage, preset)))}.log")
+        is_wanted = (wanted is None or stage in wanted) and video not in self.untracked
+        return is_wanted and (job is None or job.state == "finished")
 
     def in_state(self, *states: str) -> list[Job]:
         """The jobs in one of these states."""

@@ -22,6 +22,12 @@ MOST_NOTES = 10  # lines of a summary
 MOST_PRESETS = 6  # that the first line names; an experiment has dozens
 SILENCE = 60.0  # seconds after which plain output names the running jobs
 ORDER = ("running", "failed", "waiting", "done")  # which videos are shown when there is no room for all
+PLACES = {  # the stage and the file of each line of the summary
+    "tracks": ("tracks", "tracks.csv"),
+    "objects": ("objects", "objects.csv"),
+    "measures": ("measure", "measures.csv"),
+    "overlay": ("overlay", "overlay.mp4"),
+}
 
 
 class View:
@@ -232,16 +238,15 @@ def places(status: Status) -> list[str]:
 
     scores = recall(Path(status.results, SCORES_FILE), dict[str, list[str]]) or {}
     results, videos = Path(status.results), dict.fromkeys([*status.videos, *status.busy()])  # and shots
-    folders = [(results / video, preset) for video in videos for preset in status.presets]
     found = {
         "report": [results / "report.html"],
         "table": list(map(Path, status.tables)),
         "figures": [results / name for name in scores.get("figures", ())],
-        "tracks": [folder / "tracks" / preset / "tracks.csv" for folder, preset in folders],
-        "objects": [results / video / "objects" / "objects.csv" for video in videos],
-        "measures": [folder / "measure" / preset / "measures.csv" for folder, preset in folders],
-        "overlay": [folder / "overlay" / preset / "overlay.mp4" for folder, preset in folders],
     }
+    for name, (stage, file) in PLACES.items():
+        presets = [""] if stage == "objects" else status.presets
+        offered = [(video, preset) for video in videos for preset in presets if status.offers(video, stage, preset)]
+        found[name] = [results / video / stage / preset / file for video, preset in offered]
     there = {name: [path for path in paths if path.exists()] for name, paths in found.items()}
     lines = [f"{name:<8} {some(paths)}" for name, paths in there.items() if paths]
     return [f"  {line}" for line in lines + ([] if status.untracked else scores.get("lines", []))]

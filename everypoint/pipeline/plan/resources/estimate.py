@@ -6,7 +6,6 @@ The jobs are those of the plan: each product is followed through the plan's inpu
 from __future__ import annotations
 
 import logging
-import os
 from collections import Counter, defaultdict
 from collections.abc import Collection, Container, Iterable, Mapping
 from typing import NamedTuple
@@ -17,7 +16,7 @@ from everypoint.config.flow import count_pairs
 from everypoint.errors import some
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.shards import shard_of
-from everypoint.pipeline.plan.advice import advice, refusals
+from everypoint.pipeline.plan.advice import MISSING, advice, refusals
 from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.plan.resources.gpu_use import Timing, gpu_lines, in_hours
 from everypoint.pipeline.plan.resources.needs import Needs
@@ -62,14 +61,14 @@ def total(jobs: Iterable[Job]) -> Work:
 # ------------------------------------------------------------------------------------------------------- the jobs
 
 
-def jobs_of(needs: Needs, video: str, outdated: Container[str] = ()) -> list[Job]:
+def jobs_of(needs: Needs, video: str, coming: Container[str] = MISSING) -> list[Job]:
     """The jobs of a video, each once. Before its shots are known, a video counts as one shot.
 
-    ``outdated`` are results that are there and will be made again.
+    ``coming`` are the results that will be computed.
     """
     plan = needs.plan
     products = plan.products(plan.videos.parts(video))
-    return [_job(needs, result, done=_is_done(plan, result, outdated)) for result in with_inputs(needs, products)]
+    return [_job(needs, result, done=_is_done(plan, result, coming)) for result in with_inputs(needs, products)]
 
 
 def with_inputs(needs: Needs, results: Iterable[Result]) -> list[Result]:
@@ -83,11 +82,11 @@ def with_inputs(needs: Needs, results: Iterable[Result]) -> list[Result]:
     return list(found.values())
 
 
-def _is_done(plan: Plan, result: Result, outdated: Container[str]) -> bool:
-    """Whether a result is there and stays. A temporary part is also done when the whole is."""
+def _is_done(plan: Plan, result: Result, coming: Container[str]) -> bool:
+    """Whether a result will not be computed. A temporary part is also done when the whole is."""
     whole = stage_named(stage_named(result.stage).whole)
     joined = [plan.videos.path(result.video, whole.name, result.key, file=whole.result)] * (whole.name != result.stage)
-    return any(os.path.exists(path) and path not in outdated for path in (result, *joined))
+    return any(path not in coming for path in (result, *joined))
 
 
 def _job(needs: Needs, result: Result, *, done: bool) -> Job:
@@ -122,10 +121,10 @@ class Estimate(NamedTuple):
     free: int
 
 
-def estimate(plan: Plan, outdated: Container[str] = (), *, cluster: bool = False) -> Estimate:
+def estimate(plan: Plan, coming: Container[str] = MISSING, *, cluster: bool = False) -> Estimate:
     """What a run of this plan takes, video by video, on this machine or on a cluster's GPUs. See :func:`jobs_of`."""
     needs = Needs(plan, here=lambda: not cluster)
-    jobs = {video: jobs_of(needs, video, outdated) for video in plan.videos.entries}
+    jobs = {video: jobs_of(needs, video, coming) for video in plan.videos.entries}
     unreadable = [video for video in jobs if plan.videos.source_size(video) is UNKNOWN]
     counted = jobs.keys() - unreadable or jobs.keys()
     every = [job for video, found in jobs.items() if video in counted for job in found]
@@ -150,7 +149,7 @@ def estimate(plan: Plan, outdated: Container[str] = (), *, cluster: bool = False
     if rest != whole:
         lines.append(f"still to come: {hours(rest)}, {amount(rest.bytes)}")
     lines.append(f"free in {plan.results}: {amount(free)}")
-    lines += [*advice(needs, outdated), *(f"REFUSED: {sentence}" for sentence in refusals(plan))]
+    lines += [*advice(needs, coming), *(f"REFUSED: {sentence}" for sentence in refusals(plan))]
     if scratch > free:
         lines.append(
             f"WARNING: one window needs {amount(scratch)} and {amount(free)} are free in {plan.results}: lower the "
@@ -164,9 +163,9 @@ def estimate(plan: Plan, outdated: Container[str] = (), *, cluster: bool = False
     return Estimate(lines, whole.bytes + page, to_come, free)
 
 
-def warn_of_disk(plan: Plan, outdated: Container[str] = ()) -> None:
+def warn_of_disk(plan: Plan, coming: Container[str] = MISSING) -> None:
     """Log a warning if the results of a run will probably not fit on the disk."""
-    found = estimate(plan, outdated)
+    found = estimate(plan, coming)
     if found.to_come > found.free:
         logger.warning("%s", found.lines[-1])
 

@@ -7,11 +7,8 @@ import functools
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-import pyarrow.compute as pc
-
 from everypoint.base.artifacts.journal import read_records
 from everypoint.base.artifacts.read_errors import unless_damaged
-from everypoint.base.artifacts.runs.set_aside import FREEING
 from everypoint.errors import some
 from everypoint.pipeline.dataset.clip_tables import Row, listed_columns, read_table
 from everypoint.pipeline.dataset.layout import DONE, Layout
@@ -20,8 +17,7 @@ from everypoint.pipeline.dataset.superseded import Superseded
 from everypoint.pipeline.plan import changes
 from everypoint.pipeline.plan.display.view import count
 from everypoint.pipeline.plan.shards import stored
-from everypoint.pipeline.plan.shards.tasks import Policy, Task
-from everypoint.pipeline.plan.weights import WITHOUT_WEIGHTS
+from everypoint.pipeline.plan.shards.tasks import Policy, Task, has_key
 
 COMPARED = (
     *("name", "status", "source", "source_bytes", "shard", "part", "stamp", "content", "options", "version"),
@@ -36,35 +32,25 @@ class Pending(NamedTuple):
     outdated: list[Task]
 
 
-def stored_rows(layout: Layout, *, with_weights: bool = False) -> list[Row]:
-    """The rows of a preset's undamaged tables. ``with_weights`` adds what ``meta`` tells of missing ones."""
-    rows = []
-    for shard in layout.shards():
-        if table := unless_damaged(read_table, layout.table(shard), [*COMPARED, *["meta"] * with_weights]):
-            if with_weights:
-                marks = pc.if_else(pc.match_substring(table["meta"], WITHOUT_WEIGHTS), WITHOUT_WEIGHTS, "")
-                table = table.drop_columns("meta").append_column("meta", marks)
-            rows += table.to_pylist()
-    return rows
+def stored_rows(layout: Layout) -> list[Row]:
+    """The rows of a preset's undamaged tables."""
+    tables = (unless_damaged(read_table, layout.table(shard), list(COMPARED)) for shard in layout.shards())
+    return [row for table in tables if table for row in table.to_pylist()]
 
 
 class Comparison:
-    """Takes the tasks of a preset one by one. ``changed_options`` names those that differ from the last run's."""
+    """Takes the tasks of a preset one by one. It adds the clips of other keys to ``superseded``."""
 
-    def __init__(self, layout: Layout, rows: Sequence[Row], policy: Policy, changed_options: str) -> None:
+    def __init__(self, layout: Layout, rows: Sequence[Row], policy: Policy, superseded: Superseded) -> None:
         self._layout, self._policy = layout, policy
         self._unseen = {(row["shard"], row["name"]): row for row in rows}
         self._shards = collections.defaultdict[int, Pending](lambda: Pending([], []))
         self._damaged_tables = set(layout.shards()) - {row["shard"] for row in rows}
         self._to_write = self._damaged_tables | set(layout.journals())
         self._is_intact, self._previous = functools.cache(self._has_files), functools.cache(self._read_previous)
-        self._earlier = Superseded.load(layout)
-        is_resumed = changed_options == changes.OPTIONS and self._earlier.why
-        self.superseded = Superseded({}, self._earlier.why if is_resumed else changed_options)
+        self._earlier, self.superseded = Superseded.load(layout), superseded
         self._replaced = collections.defaultdict[str, list[str]](list)  # by cause
         self._restored: list[str] = []
-        self._losing_previous: list[str] = []
-        self.older = 0  # clips that are kept although an update has changed their stages
 
     def add(self, task: Task, shard: int) -> None:
         """Compare a clip with its row, or a split video with the rows of its shots."""
@@ -85,34 +71,28 @@ class Comparison:
         if row and row["listed"] != listed_columns(task.entry)["listed"]:
             self._to_write.add(shard)
         if row and self._fits(row, task):
-            is_older = row["version"] != task.options.version or row["options"] != task.options.digest
-            self.older += row["status"] == DONE and is_older
             if row["attempt"] or self._earlier.digests.get(name) == row["options"]:  # the user has gone back
                 self._to_write.add(shard)
             return False
         if row and row["status"] == DONE:
-            if row["options"] != task.options.digest:
+            if not has_key(row, task):
                 self.superseded.digests[name] = row["options"]
             if row["attempt"] and self._fits(stored.last_try(row), task):
                 return False
             self._replaced[self._cause(row, task)].append(name)
         self._to_write.add(shard)
-        if (previous := self._previous(shard).get(name)) and self._fits(previous, task):
+        if any(self._fits(previous, task) for previous in self._previous(shard).get(name, ())):
             self._restored.append(name)
             return False
-        if previous and row and row["status"] == DONE:
-            self._losing_previous.append(name)
         return True
 
     def _fits(self, row: Mapping[str, Any], task: Task) -> bool:
         return row["stamp"] == task.stamp and self._policy.keeps(row, task)
 
     def _cause(self, row: Row, task: Task) -> str:
-        if row["options"] != task.options.digest:
+        if not has_key(row, task):
             return self.superseded.why
-        if self._policy.keeps(row, task):
-            return changes.FILES
-        return changes.WEIGHTS if self._policy.finds_weights(row) else changes.FORCED
+        return changes.FILES if self._policy.keeps(row, task) else changes.FORCED
 
     def _has_files(self, shard: int, part: int, version: str) -> bool:
         """Whether the files of a row are complete. The job of its shard reads those that were modified."""
@@ -123,9 +103,11 @@ class Comparison:
             self._to_write.add(shard)
         return True
 
-    def _read_previous(self, shard: int) -> dict[str, Row]:
-        records = read_records(stored.previous_path(self._layout, shard), verify=False)
-        return {record.header["name"]: record.header for record in records}
+    def _read_previous(self, shard: int) -> dict[str, list[Row]]:
+        rows = collections.defaultdict(list)
+        for record in read_records(stored.previous_path(self._layout, shard), verify=False):
+            rows[record.header["name"]].append(record.header)
+        return rows
 
     def pending(self) -> dict[int, Pending]:
         """The shards that have a new, changed or removed clip, a missing or modified file, or a journal."""
@@ -144,16 +126,9 @@ class Comparison:
         if removed := [row["name"] for row in self._unseen.values() if row["status"] == DONE]:
             yield f"{start} removes the tracks of {_clips(removed)}, because they are no longer chosen."
         if self._restored:
-            yield f"{start} restores the tracks of {_clips(self._restored)} that were set aside."
+            yield f"{start} restores the tracks of {_clips(self._restored)} from the store."
         if removed or self._replaced.keys() - {changes.DAMAGED, changes.FILES}:
-            yield f"The former tracks are set aside until the next change, so going back computes nothing; {FREEING}."
-        gone = [
-            name
-            for (shard, name), row in self._unseen.items()
-            if row["status"] == DONE and name in self._previous(shard)
-        ]
-        if losing := self._losing_previous + gone:
-            yield changes.dropped_generation(f"the {self._layout.preset} tracks of up to {_clips(losing)}")
+            yield changes.KEPT
 
 
 def _clips(names: list[str]) -> str:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+import functools
 import itertools
-import logging
 import os
 import time
 from collections.abc import Collection, Mapping, Sequence
@@ -13,6 +13,7 @@ from typing import Any
 
 from everypoint.base.artifacts.journal import read_records
 from everypoint.base.artifacts.read_errors import retried
+from everypoint.base.artifacts.runs.key import Key
 from everypoint.base.artifacts.runs.run_options import save_run_options
 from everypoint.config.user import Config
 from everypoint.config.variants import Run, depth_folders, runs_of
@@ -23,19 +24,17 @@ from everypoint.pipeline.dataset.assignment import Assignment
 from everypoint.pipeline.dataset.clip_tables import Row
 from everypoint.pipeline.dataset.layout import DONE, Layout, presets_in
 from everypoint.pipeline.dataset.superseded import Superseded
-from everypoint.pipeline.plan.changes import changed_options
+from everypoint.pipeline.plan import changes
 from everypoint.pipeline.plan.combinations import check_combinations
 from everypoint.pipeline.plan.lists.moves import KnownSource, moved_sources
 from everypoint.pipeline.plan.lists.selection import Chosen, select, source_text
 from everypoint.pipeline.plan.make import dataset_entries
 from everypoint.pipeline.plan.preset_jobs import recipe_of
 from everypoint.pipeline.plan.shards.comparison import Comparison, Pending, stored_rows
-from everypoint.pipeline.plan.shards.tasks import Policy, Task, TaskMaker, lacked_weights, source_bytes
-from everypoint.pipeline.plan.weights import fitted_without_weights, gains_from_weights
+from everypoint.pipeline.plan.shards.tasks import Policy, Task, TaskMaker, source_bytes
+from everypoint.pipeline.plan.weights import finding_optional_weights
 
 Rows = Sequence[Row]  # of all tables of a preset
-
-logger = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
@@ -73,14 +72,17 @@ class ShardPlan:
 
 
 @retried
-def plan_shards(config: Config, source: str, forced: Collection[str] = ()) -> ShardPlan:
-    """The plan of a configuration with shards. ``source`` names its file, and ``forced`` the stages to run again."""
+def plan_shards(config: Config, source: str, forced: Collection[str] = (), *, download: bool = False) -> ShardPlan:
+    """The plan of a configuration with shards.
+
+    ``source`` names its file, and ``forced`` the stages to run again. Only with ``download`` are weights fetched.
+    """
     runs, results = runs_of(config, source), Path(os.path.normpath(os.path.expanduser(config.results)))
     check_combinations(config, runs, source)
     layouts = {name: Layout(results, name) for name in (*runs, *presets_in(results))}
-    weights = {name for name, run in runs.items() if gains_from_weights(config, run.preset)}
-    rows = {name: stored_rows(layout, with_weights=name in weights) for name, layout in layouts.items()}
-    makers = {name: TaskMaker(config, recipe_of(name, runs)) for name in runs}
+    has_weights = functools.cache(finding_optional_weights(config.assets, download=download))
+    rows = {name: stored_rows(layout) for name, layout in layouts.items()}
+    makers = {name: TaskMaker(config, recipe_of(name, runs), has_weights) for name in runs}
     stored = Assignment.load(results)
     recorded = {_clip_of(row): (row["shard"], row["source"]) for table in rows.values() for row in table}
     before = Assignment(stored.size, recorded | stored.clips, stored.removed)
@@ -94,13 +96,8 @@ def plan_shards(config: Config, source: str, forced: Collection[str] = ()) -> Sh
         _check_shot_names(tasks, source)
         _check_removed(config, layouts[name], rows[name], tasks, sources)
         forced_at = time.time() if any(stage in forced for stage, _ in makers[name].stages) else 0.0
-        is_model = run.preset.fits_model  # which is fitted again only on request
-        plan.policies[name] = Policy(
-            config.recompute_outdated, config.shards.retry_failed, forced_at, name in weights and not is_model
-        )
-        if is_model and not forced_at and (unmended := [row["name"] for row in rows[name] if lacked_weights(row)]):
-            logger.warning("%s", fitted_without_weights(unmended))
-        if _add_preset(plan, layouts[name], tasks, rows[name]):
+        plan.policies[name] = Policy(config.shards.retry_failed, forced_at)
+        if _add_preset(plan, layouts[name], tasks, rows[name], makers[name].keys):
             plan.stages.update(makers[name].stages)
     return plan
 
@@ -136,7 +133,7 @@ def _chosen_clips(
         _clip_of(row): KnownSource(known[_clip_of(row)], row["content"], row["source_bytes"]) for row in rows[preset]
     }
     maker = makers[preset] if preset in makers else next(iter(makers.values()))
-    moved = moved_sources(tracked, clips, lambda clip: maker.task(clip).contents(), source_bytes)
+    moved = moved_sources(tracked, clips, lambda clip: [maker.task(clip).content()], source_bytes)
     return (clips, sources) if moved.items() <= sources.items() else named(known | moved)
 
 
@@ -151,22 +148,22 @@ def _runs_on(config: Config, run: Run, clip: Chosen) -> bool:
     return own is None or own.methods is None or run.method in own.methods
 
 
-def _add_preset(plan: ShardPlan, layout: Layout, tasks: list[Task], rows: Rows) -> bool:
+def _add_preset(plan: ShardPlan, layout: Layout, tasks: list[Task], rows: Rows, keys: dict[str, Key]) -> bool:
     """Add the outdated shards of a preset to the plan; returns whether any clip may have to be tracked."""
     preset = layout.preset
-    comparison = Comparison(layout, rows, plan.policies[preset], changed_options(plan.results, plan.config))
+    last = Superseded.load(layout)
+    causes = (changes.difference(last.keys[stage], key) for stage, key in keys.items() if stage in last.keys)
+    causes = (cause for cause in causes if cause not in (changes.INPUTS, changes.NAMES))
+    why = " and ".join(dict.fromkeys(causes)) or (
+        last.why if last.digests else changes.OPTIONS if last.keys else changes.UNKNOWN
+    )
+    comparison = Comparison(layout, rows, plan.policies[preset], Superseded({}, why, keys))
     for task in tasks:
         comparison.add(task, plan.assignment.clips[task.entry.name][0])
     pending = comparison.pending()
     plan.pending.update({(preset, shard): clips for shard, clips in pending.items()})
     plan.totals[preset], plan.superseded[preset] = len(tasks), comparison.superseded
     plan.notices.extend(sentence for sentence in comparison.sentences() if sentence not in plan.notices)
-    if comparison.older:
-        logger.warning(
-            "An update has changed %s. The tracks of %d clips are kept; --recompute-outdated computes them again.",
-            preset,
-            comparison.older,
-        )
     return any(shard.outdated for shard in pending.values())
 
 

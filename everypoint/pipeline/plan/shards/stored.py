@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from everypoint.base.artifacts.read_errors import retried
-from everypoint.base.artifacts.runs.set_aside import FOLDER
+from everypoint.base.artifacts.runs.store import REPLACED, Store
 from everypoint.errors import ArtifactError
 from everypoint.pipeline.dataset.layout import Layout
 from everypoint.pipeline.dataset.stage_tables import stages_in
@@ -44,7 +44,7 @@ def stored_stages(version: str) -> list[str]:
 
 def previous_path(layout: Layout, shard: int) -> Path:
     """The journal with the results that runs have replaced in a shard, or removed from it."""
-    return layout.results / FOLDER / layout.journal(shard).name
+    return Store.of(layout.results).root / REPLACED / layout.journal(shard).name
 
 
 def last_try(row: Mapping[str, Any]) -> Mapping[str, Any]:

@@ -1,7 +1,8 @@
 """One clip with one preset: what it is tracked with, and whether its row in the table is up to date.
 
-Planning cannot read 100,000 files, so it compares only their stamps: paths, sizes and times. If a stamp differs, the
-job compares the content, and a file that was only touched or copied keeps its tracks.
+Planning cannot read 100,000 files. So a row has the two halves of a key: ``options``, the key without the clip's own
+files, and ``content``, the digest of these. The plan compares only their stamps: paths, sizes, times and inodes. If a
+stamp differs, the job compares the content, and a file that was only touched or copied keeps its tracks.
 """
 
 from __future__ import annotations
@@ -9,29 +10,28 @@ from __future__ import annotations
 import hashlib
 import os
 import stat
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from everypoint.base.artifacts.folder import fingerprint_of
+from everypoint.base.artifacts.runs.key import Key
 from everypoint.config.load import part
 from everypoint.config.sections import FramesOptions
 from everypoint.config.user import Config, VideoOptions
 from everypoint.data.video.datasets.registry import reader_of, with_protocol_size
 from everypoint.data.video.paths import is_image_name, names_in
 from everypoint.data.video.sources.content import content_of
-from everypoint.data.video.sources.corrections import had_wrong_intervals, order_mark
 from everypoint.data.video.sources.discover import Entry
 from everypoint.pipeline.dataset.layout import FAILED, UNFINISHED
 from everypoint.pipeline.plan.lists.selection import Chosen, with_clocks
-from everypoint.pipeline.plan.provenance import Provenance, is_current
-from everypoint.pipeline.plan.shards import legacy
-from everypoint.pipeline.plan.weights import WITHOUT_WEIGHTS
 from everypoint.pipeline.stages.framework.declaration import Step, stage_named
 from everypoint.pipeline.stages.framework.job import Recipe
+from everypoint.pipeline.stages.framework.keys import Keys
 from everypoint.pipeline.stages.framework.registry import shard_steps
 from everypoint.pipeline.stages.framework.video import Video
 
+FRAMES = stage_named("frames")
 SECTIONS = ("frames", "queries", "measure")  # that a clip may have for itself
 
 
@@ -44,6 +44,7 @@ class ClipOptions(NamedTuple):
     seed: int
     digest: str
     version: str
+    with_weights: str  # the digest if the optional weights were there
 
     def applied(self, config: Config) -> Config:
         """The configuration of a run with these options."""
@@ -70,48 +71,34 @@ class Task(NamedTuple):
         count = (row["shots"] or 0) if self.shot and row else 0
         return [self, *(self._replace(shot=shot) for shot in range(2, count + 1))]
 
-    def contents(self) -> Iterator[str]:
-        """The digest of its files, and then those that earlier releases gave the same files. This reads them."""
+    def content(self) -> str:
+        """The digest of its files. This reads them."""
         from everypoint.data.video.sources.identity import part_content  # which loads the decoders
 
         try:
             if own := part_content(self.entry, FramesOptions.model_validate(self.options.frames)):
-                yield own + content_of(self.inputs[1:]) + self.excerpts  # the first input is the source
-                if self.entry.is_member or self.entry.listing.problem:
-                    return
-            yield content_of(self.inputs) + self.excerpts
-            if not self.excerpts:
-                yield content_of(legacy.inputs_of(self.entry, self.inputs))
+                return own + content_of(self.inputs[1:]) + self.excerpts  # the first input is the source
+            return content_of(self.inputs) + self.excerpts
         except OSError:  # a folder that may not be listed, which the worker explains
-            yield ""
+            return ""
 
 
 class Policy(NamedTuple):
     """Which rows stay valid, besides their files and options."""
 
-    recompute_outdated: bool = False
     retry_failed: bool = False
     forced_at: float = 0.0  # the start of a run with --forcerun: earlier rows are invalid
-    has_weights: bool = False  # which the preset can also do without
 
     def keeps(self, row: Mapping[str, Any], task: Task) -> bool:
         """Whether a row is valid for a task, provided that the clip's files have the same content."""
         if row["status"] == UNFINISHED or (row["status"] == FAILED and self.retry_failed):
             return False
-        if (self.forced_at and row["finished"] < self.forced_at) or self.finds_weights(row):
-            return False
-        recorded = Provenance(row["options"], row["version"])
-        wanted = Provenance(task.options.digest, task.options.version)
-        return is_current(recorded, wanted, recompute_outdated=self.recompute_outdated)
-
-    def finds_weights(self, row: Mapping[str, Any]) -> bool:
-        """Whether a clip was tracked without weights that are there now."""
-        return self.has_weights and lacked_weights(row)
+        return has_key(row, task) and not (self.forced_at and row["finished"] < self.forced_at)
 
 
-def lacked_weights(row: Mapping[str, Any]) -> bool:
-    """Whether a row records that DINOv2's weights were missing."""
-    return WITHOUT_WEIGHTS in (row.get("meta") or "")
+def has_key(row: Mapping[str, Any], task: Task) -> bool:
+    """Whether a row was made with the options, weights and code of a task."""
+    return row["options"] in (task.options.digest, task.options.with_weights)
 
 
 class _Resolved(NamedTuple):
@@ -122,28 +109,43 @@ class _Resolved(NamedTuple):
     reading_files: list[Step]
 
 
-class TaskMaker:
-    """Makes the tasks of one preset from the declarations of its stages. No graph of jobs is built per clip."""
+class _Shared(NamedTuple):
+    """The steps of clips that differ at most in their frames, their keys without these, and two digests of all keys."""
 
-    def __init__(self, config: Config, recipe: Recipe) -> None:
-        self._config, self._recipe = config, recipe
-        self._steps: dict[tuple[Any, ...], list[Step]] = {}
+    steps: list[Step]
+    keys: dict[str, Key]
+    digest: str
+    with_weights: str
+
+
+class TaskMaker:
+    """Makes the tasks of one preset from the declarations of its stages. No graph of jobs is built per clip.
+
+    ``has_weights`` tells whether jobs will have the optional weights. ``keys`` are those of the stages of its first
+    clip, from which a later run explains what has changed.
+    """
+
+    def __init__(self, config: Config, recipe: Recipe, has_weights: Callable[[], bool] = lambda: True) -> None:
+        self._config, self._recipe, self._has_weights = config, recipe, has_weights
+        self._shared: dict[tuple[Any, ...], _Shared] = {}
         self._resolved: dict[tuple[Any, ...], _Resolved] = {}
+        self.keys: dict[str, Key] = {}
 
     @property
     def stages(self) -> set[tuple[str, str]]:
         """The stages that the tasks so far go through, each with its key."""
-        return {(step.stage.name, step.key) for steps in self._steps.values() for step in steps}
+        return {(step.stage.name, step.key) for shared in self._shared.values() for step in shared.steps}
 
     def task(self, clip: Chosen) -> Task:
         """The task of a clip, or that of its first shot."""
         (entry,), own = with_clocks(self._config, [clip.entry]), clip.options(self._config)
         kinds = entry.kind, reader_of(entry), *[name for name, value in vars(entry).items() if value is None]
-        key = own and own.model_dump_json(exclude={"methods"}), kinds, had_wrong_intervals(entry)
+        corrections = FRAMES.corrections(Step(FRAMES, Video(self._config, entry.name, entry)))
+        key = own and own.model_dump_json(exclude={"methods"}), kinds, corrections
         if key not in self._resolved:
             self._resolved[key] = self._resolve(entry, own or VideoOptions(), kinds)
         config, options, reading_files = self._resolved[key]
-        video, inputs, excerpts = Video(config, entry.name, entry), list[Path](), order_mark(entry)
+        video, inputs, excerpts = Video(config, entry.name, entry), list[Path](), ""
         for shared in reading_files:
             step = Step(shared.stage, video, shared.scope)
             inputs += step.files()
@@ -154,15 +156,23 @@ class TaskMaker:
     def _resolve(self, entry: Entry, own: VideoOptions, kinds: tuple[Any, ...]) -> _Resolved:
         config = _own_config(self._config, own)
         config = config.model_copy(update={"frames": with_protocol_size(config.frames, entry)})
-        video, key = Video(config, entry.name, entry), (repr(own.queries), repr(own.measure), kinds)
-        if key not in self._steps:  # the range of frames does not change them
-            self._steps[key] = self._steps_of(video)
-        steps = [Step(step.stage, video, step.scope) for step in self._steps[key]]
+        video = Video(config, entry.name, entry)
+        if (name := (repr(own.queries), repr(own.measure), own.seed, _is_split(config), kinds)) not in self._shared:
+            self._shared[name] = self._share(video)
+        shared, frames = self._shared[name], Keys(reads_clips=False).of(Step(FRAMES, video))
+        steps = [Step(step.stage, video, step.scope) for step in shared.steps]
+        self.keys = self.keys or shared.keys | {"frames": frames}
+        digest, with_weights = (fingerprint_of([frames.digest, of])[:16] for of in (shared.digest, shared.with_weights))
         plain = config.frames.model_dump(mode="json"), config.queries.model_dump(mode="json"), own.measure
-        digest = fingerprint_of(self._depends(video, steps))[:16]
-        version = legacy.version_of(steps, self._recipe)
-        options = ClipOptions(*plain, config.seed, digest, version)
+        options = ClipOptions(*plain, config.seed, digest, self._version(steps), with_weights)
         return _Resolved(config, options, [step for step in steps if step.stage.files or step.stage.excerpt])
+
+    def _share(self, video: Video) -> _Shared:
+        steps, digests = self._steps_of(video), []
+        for lacks_weights in (lambda *_: False, lambda *_: not self._has_weights()):
+            keys = Keys(lacks_weights, frames=Key("any"), reads_clips=False)
+            digests.append(fingerprint_of([keys.of(step).digest for step in steps]))
+        return _Shared(steps, {step.stage.name: keys.of(step) for step in steps}, digests[1], digests[0])
 
     def _steps_of(self, video: Video) -> list[Step]:
         """All steps of a clip, in the order in which their files are hashed."""
@@ -170,24 +180,12 @@ class TaskMaker:
         steps += [step for wanted in shard_steps(video, self._recipe) for step in wanted.with_inputs()]
         return list({(step.stage.name, step.key): step for step in steps}.values())
 
-    def _depends(self, video: Video, steps: list[Step]) -> dict[str, Any]:
-        """The options of all steps. Those of the preset include the options of its own stages."""
-        config, recipe = video.config, self._recipe
-        found: dict[str, Any] = {"preset": recipe.job("tracks").options, "seed": config.seed}
-        found |= {"evaluate": None, "objects": None}  # stored digests have these keys even without the stages
-        own = {(job.stage, job.key) for job in recipe.jobs} | {("frames", "")}
-        for step in (step for step in steps if (step.stage.name, step.key) not in own):
-            name = step.stage.name if step.key in ("", recipe.name) else f"{step.stage.name}.{step.key}"
-            options = step.options()
-            found[name] = options.pop("options", {})
-            if step.stage.files_in_options:  # they differ between clips, and each task's stamp covers them
-                found[name] = {key: value for key, value in found[name].items() if key != "files"}
-            found |= {f"{name}.{key}": value for key, value in options.items() if key not in found}
-        # An exact size overrides max_side.
-        found["frames"] = config.frames.depends() | ({"max_side": None} if config.frames.resize else {})
-        if video.entry and video.entry.queries and not _is_split(config):  # a shot without points gets a grid
-            found["queries"] = None  # the options of the grid do not affect points from a file
-        return found
+    def _version(self, steps: list[Step]) -> str:
+        """The column ``version``: ``3.3.22`` for frames, queries and the preset's stages, then ``+objects:7``."""
+        versions = {step.stage.name: step.version() for step in steps}
+        first = dict.fromkeys(("frames", "queries", *(job.stage for job in self._recipe.jobs)))
+        text = ".".join(str(versions.pop(name)) for name in first)
+        return text + "".join(f"+{name}:{number}" for name, number in versions.items())
 
 
 def _own_config(config: Config, own: VideoOptions) -> Config:
@@ -209,7 +207,7 @@ def source_bytes(path: Path) -> int | None:
 
 
 def stamp_of_all(paths: list[Path]) -> str:
-    """A digest of the paths, sizes and times of files, and of the files in folders."""
+    """A digest of the paths, sizes, times and inodes of files, and of the files in folders."""
     stamps = []
     for path in map(os.path.abspath, paths):
         status = _status(path)
@@ -218,7 +216,7 @@ def stamp_of_all(paths: list[Path]) -> str:
             files = [
                 (file, _status(file)) for file in (os.path.join(path, name) for name in sorted(names_in(Path(path))))
             ]
-        stamps += [(file, of.st_size, of.st_mtime_ns, of.st_ctime_ns) if of else (file, 0, 0, 0) for file, of in files]
+        stamps += [(file, of and (of.st_size, of.st_mtime_ns, of.st_ctime_ns, of.st_ino)) for file, of in files]
     return hashlib.sha256(ascii(stamps).encode()).hexdigest()[:16]
 
 

@@ -19,17 +19,17 @@ from typing import TYPE_CHECKING, Any
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.base.artifacts.runs import events
-from everypoint.base.artifacts.runs.plugin_code import versioned_runs
 from everypoint.base.artifacts.runs.result import record_path
 from everypoint.config.cost import PLAIN_MB, Cost
 from everypoint.config.load import parse_config
+from everypoint.config.variants import versioned_runs
 from everypoint.data.video.cache import recall, stamp_of
 from everypoint.errors import ArtifactError, ends_with_a_sentence
 from everypoint.pipeline.dataset.layout import Layout, work_folder
 from everypoint.pipeline.plan import changes
 from everypoint.pipeline.plan.display.view import count
 from everypoint.pipeline.plan.driver import check_folder
-from everypoint.pipeline.plan.patches.invocation import command_line
+from everypoint.pipeline.plan.patches.invocation import command_line, runs_jobs
 from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.resources.placement import is_for_a_cluster
@@ -114,7 +114,7 @@ class ShardRun(ShardNeeds):
         super().__init__(plan, secrets.token_hex(4), here=lambda: not is_for_a_cluster(workflow))
         os.environ[RUN] = self.folder.name
         check_results(self.results, sharded=True)
-        self.shards = plan_shards(plan.config, source, _forced_stages())
+        self.shards = plan_shards(plan.config, source, _forced_stages(), download=runs_jobs())
         self._estimator = Estimator(self.shards, self._here)
         self._request = functools.cache(self._estimator.request)
         self._counter: ClipCounter | None = None
@@ -172,7 +172,8 @@ class ShardRun(ShardNeeds):
         watched = []
         for (preset, number), shard in shards.pending.items():
             path, request = self.order_path(preset, number), self._request(preset, number)
-            Order(preset, number, keys, shards.policies[preset], request, shard.tasks).save(path)
+            own = keys | ({"store": None} if shards.policies[preset].forced_at else {})  # which would restore them
+            Order(preset, number, own, shards.policies[preset], request, shard.tasks).save(path)
             names = {task.name for task in shard.outdated}
             watched.append(WatchedJob(Layout(self.results, preset).journal(number), path.with_suffix(".done"), names))
         self._counter = ClipCounter(watched, sum(shards.totals.values()))

@@ -33,12 +33,12 @@ class Frames(enum.Enum):
 
 
 class Role(enum.Enum):
-    """When a finished result is made again, besides a change of its options and files."""
+    """What kind of result a stage makes."""
 
-    DECODING = enum.auto()  # after an update, unless expensive results were made from it
-    EXPENSIVE = enum.auto()  # only on request; and it is set aside when it is replaced
-    RESULT = enum.auto()  # after an update, and when an input has another content
-    PRESENTATION = enum.auto()  # whenever an input was made again; shards leave these stages out
+    DECODING = enum.auto()
+    EXPENSIVE = enum.auto()  # the store keeps it, and only other pixels of its frames outdate it
+    RESULT = enum.auto()  # a data set keeps it
+    PRESENTATION = enum.auto()  # shards leave these stages out
 
 
 class Input(NamedTuple):
@@ -159,10 +159,11 @@ class Step:
         found = self.stage.excerpt and self.stage.excerpt(self)
         return fingerprint_of(repr(found))[:16] if found else ""
 
-    def content(self) -> str:
-        """A digest of the user's files and excerpts."""
-        files = self.files()
-        return f"{self.video.content(*files) if files else self.stage.no_content} {self.excerpt()}".strip()
+    def jobs(self) -> list[Job]:
+        """The jobs of its preset whose work it does, with their options and plug-ins."""
+        if job_options not in self.stage.options.values():
+            return []
+        return list(self.job.with_inputs()) if self.stage.runs_inputs else [self.job]
 
     def version(self) -> int:
         """That of the stage, plus the corrections that concern only steps such as this one."""
@@ -184,9 +185,10 @@ class Stage:
     Attributes:
         module: ``__name__`` of its module, which has ``run`` and ``VERSION``.
         per: whether a video has one result, one per preset, or one per key, which presets with equal options share.
-        role: when a finished result is made again.
+        role: what kind of result it makes.
         corrections: how many corrections have changed a step's result without raising ``VERSION`` for all others.
         part_of: the stage whose work it does in part.
+        runs_inputs: whether it also does the work of all jobs before that of its preset.
         wanted: whether a run makes it. That may depend on options, and on which files lie beside the video.
         frames: what it reads of them.
         inputs: by argument, the ``stage`` or ``stage/file`` that it may read.
@@ -194,11 +196,12 @@ class Stage:
         outputs: its files, by argument. The first one is also passed as ``output``. Empty: it writes a folder.
         targets: the files or folders that a run asks for. None: all outputs. Stages per key have none.
         options: by argument, the values of the configuration that the result depends on.
+        ignored: the paths of those of them that have no effect on a step, such as ``queries.grid``.
         files: the user's files and folders that it depends on. Items may be None.
-        files_in_options: whether ``options`` has their digest, so that the rule needs no parameter for it.
         excerpt: the values that it takes from further files, whose other content does not count.
-        no_content: the digest that stands for no files.
-        arguments: further ones of ``run``. Snakemake records those that are plain values, and no paths or objects.
+        arguments: further ones of ``run``, which are no part of the key. ``run`` may also take ``digest``, the key.
+        kept: patterns of the files that the store keeps. None: the outputs and notes of an expensive stage.
+        relabel: gives a result from the store the names of its video and preset, and derives its other files.
         weights: the options that name the weights which a job loads.
         gpu_speed: the cores that one GPU replaces in the cost's ``device_seconds``; not measured.
             None: it never uses a GPU.
@@ -222,7 +225,6 @@ class Stage:
     options: Mapping[str, Callable[[Step], Any]] = field(default_factory=dict)
     files: Callable[[Step], Iterable[Path | None]] | None = None
     excerpt: Callable[[Step], Any] | None = None
-    no_content: str = ""
     arguments: Mapping[str, Callable[[Step], Any]] = field(default_factory=dict)
     weights: Callable[[Config, Job], Iterable[Options]] = lambda *_: ()
     gpu_speed: float | None = None
@@ -231,7 +233,10 @@ class Stage:
     imports: tuple[str, ...] = ()
     columns: Callable[[Step, str], Mapping[str, Any]] | None = None
     table: Callable[[str], Mapping[str, np.ndarray]] | None = None
-    files_in_options: bool = False
+    ignored: Callable[[Step], Iterable[str]] = lambda _: ()
+    kept: tuple[str, ...] | None = None
+    relabel: Callable[[Path, str, str], None] | None = None
+    runs_inputs: bool = False
     corrections: Callable[[Step], int] = lambda _: 0
 
     @functools.cached_property
@@ -261,9 +266,15 @@ class Stage:
 
     @property
     def parameters(self) -> dict[str, Callable[[Step], Any]]:
-        """Those of its rule, without the version. Decoding stages have their file's digest in ``source``."""
-        has_content = (self.files or self.excerpt) and self.role is not Role.DECODING and not self.files_in_options
-        return {**self.options, **self.arguments, **({"content": Step.content} if has_content else {})}
+        """The functions for the arguments of ``run`` that are no files."""
+        return {**self.options, **self.arguments}
+
+    @functools.cached_property
+    def stored(self) -> tuple[str, ...]:
+        """Patterns of the files that the store keeps; empty if it keeps none."""
+        if self.kept is None and self.role is Role.EXPENSIVE:
+            return (*self.outputs.values(), "notes*.json") if self.outputs else ("*",)
+        return self.kept or ()
 
 
 @functools.cache
@@ -272,13 +283,17 @@ def stage_named(name: str) -> Stage:
     return importlib.import_module(f"everypoint.pipeline.stages.{name}").STAGE
 
 
+def job_options(step: Step) -> dict[str, Any]:
+    """The options that the preset has chosen for a step."""
+    return step.job.options
+
+
 # Arguments and options that many stages have.
 Parameters = dict[str, Callable[[Step], Any]]
 ENTRY: Parameters = {"entry": lambda step: step.video.entry}
-SOURCE: Parameters = {"source": lambda step: step.video.identity()}
 SHOT: Parameters = {"shot": lambda step: step.video.shot}
 JOB: Parameters = {"job": lambda step: step.job}
-JOB_OPTIONS: Parameters = {"options": lambda step: step.job.options}
+JOB_OPTIONS: Parameters = {"options": job_options}
 SEED: Parameters = {"seed": lambda step: step.seed}
 
 

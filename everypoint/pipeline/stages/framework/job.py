@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 
+from everypoint.config.base import Options
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.user_files import array_file, user_file, user_paths
 
@@ -20,12 +21,13 @@ class Job:
     key: str  # from the model on, the preset's name
     # The method of flow, features or depth; else the preset, which long_tracks and optimize read whole.
     of: Any = field(repr=False)
-    options: dict[str, Any]  # what the result depends on, besides its inputs and the user's file
+    options: dict[str, Any]  # the argument of its stage
     runtime: dict[str, Any]  # options that never affect it, for the stages that read ``options``
     inputs: Mapping[str, Job | list[Job]]  # by the stage's argument
     file: str | None = None  # the name of a user's file or folder that it reads; empty: the one beside the video
-    absorbed: Job | None = None  # a job whose work this one does itself; for keys and origins it counts as an input
     arrays: tuple[str, ...] = ()  # the names of the user's arrays that the plug-ins of a fit read
+    settings: Mapping[str, Any] = field(default_factory=dict)  # its options with an effect and without their default
+    values: Mapping[str, Any] = field(default_factory=dict, repr=False)  # all its options, by their paths in the preset
 
     def __getstate__(self) -> dict[str, Any]:
         """Pickle ``of`` as plain values, which are parsed at its first use.
@@ -48,6 +50,17 @@ class Job:
     def source(self) -> str:
         """The name of the source of a job of the stage sparse."""
         return next(iter(self.options["source"]))
+
+    @property
+    def methods(self) -> list[Options]:
+        """The options whose code it runs itself."""
+        if self.stage == "optimize":
+            return [self.of.model, self.of.optimize]
+        if self.stage == "long_tracks":
+            return [*self.of.track_sources.values(), *filter(None, [self.of.flow, self.of.features])]
+        if self.stage == "sparse":
+            return [self.of.sparse.sources[self.source]]
+        return [] if self.stage == "matches" else [self.of]
 
     @property
     def training_data(self) -> Job:
@@ -98,10 +111,3 @@ class Recipe:
     def job(self, stage: str) -> Job:
         """Its job of a stage per preset; the last one if it has none of that stage."""
         return next((job for job in self.jobs if job.stage == stage), self.jobs[-1])
-
-
-def window_options(job: Job) -> dict[str, Any]:
-    """All that the temporal windows of a job of the stage optimize depend on."""
-    inputs = sorted({of.key for one in job.with_inputs() for of in (one, one.absorbed) if of and of is not job})
-    features = job.of.features and job.of.features.depends()
-    return {"frames": job.of.window_frames, "model": job.options, "inputs": inputs, "features": features}

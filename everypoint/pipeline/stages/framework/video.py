@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 import numpy as np
 
@@ -73,13 +73,26 @@ class Video:
         """A digest of the user's files and folders."""
         return content_of(paths)
 
-    def identity(self) -> list[str]:
-        """What the workflow records of the source. In one process, the folder of the results stands for it."""
-        return []
+    def source_content(self) -> str:
+        """A digest of its source. That of a range or of a container's member ignores the rest of its file."""
+        from everypoint.data.video.sources.identity import part_content  # which loads the decoders
+
+        entry = cast(Entry, self.entry)
+        return part_content(entry, self.config.frames) or self.content(*source_files(entry))
+
+    @property
+    def imported_model(self) -> Path | None:
+        """Where ``everypoint import`` writes its model, in a run without shards."""
+        return None
 
     def window_jobs(self, recipe: Recipe) -> int:
         """How many jobs fit the temporal windows of a preset; 0 without windows."""
         return int(recipe.preset.in_windows(self.size.frames))
+
+
+def source_files(entry: Entry) -> list[Path]:
+    """The files or the folder with the frames. The entry of a series of images names its first one."""
+    return [entry.path.parent if entry.kind == "images" and entry.path.is_file() else entry.path, *entry.further]
 
 
 def job_footage(

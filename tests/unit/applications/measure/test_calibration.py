@@ -19,7 +19,6 @@ from everypoint.data.video.decoding.ffmpeg import probe
 from everypoint.data.video.decoding.stills import STILL_FPS
 from everypoint.data.video.reader import Reader
 from everypoint.data.video.sources.discover import only_entry
-from everypoint.pipeline.plan.make import make_plan
 from everypoint.pipeline.stages import measure
 from tests.unit.applications.measure.made import GRID, moved, tracks_of
 from tests.unit.data.video.clips import LOSSLESS, encode, pattern, run
@@ -72,8 +71,6 @@ def test_channels_of_an_ome_tiff_are_not_taken_for_time(tmp_path):
     np.testing.assert_array_equal(frames[..., 0], FRAMES[::2, ..., 0])
     plain, _ = read_frames(stack(tmp_path / "b.tif", OME.format('SizeC="10" SizeT="1"')), AS_IS)  # axes without names
     assert len(plain) == 10
-    videos = make_plan({"videos": str(tmp_path)}, "test").videos
-    assert [len(videos.identity(name)) for name in "ab"] == [3, 2]  # only the first is read again after an upgrade
 
 
 def test_the_viewer_and_earlier_descriptions_get_the_same_calibration(tmp_path):

@@ -143,14 +143,14 @@ def test_an_input_that_is_refused_as_damaged_is_set_aside(snakemake, capfd):
 
     for path, cure in (
         (beside, "delete it and run again."),
-        (source, f"it was moved to {source.parent / '.previous'}, so run again to make a new one."),
+        (source, f"it was moved to {source.parent / '.damaged'}, so run again to make a new one."),
     ):
         with pytest.raises(SystemExit):
             job.run(snakemake, refuse, path=path)
         assert f"{path} is damaged: its bytes have changed; {cure}" in capfd.readouterr().err
     assert beside.exists()
     assert not source.exists()
-    assert (source.parent / ".previous" / "clip.mp4.damaged").read_text() == "a clip"
+    assert (source.parent / ".damaged" / "clip.mp4.damaged").read_text() == "a clip"
 
 
 @pytest.mark.parametrize(

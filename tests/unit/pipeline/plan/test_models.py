@@ -151,7 +151,7 @@ def test_hours_without_a_gpu_are_announced():
 def test_only_the_models_whose_depth_was_corrected_have_a_later_version():
     def version(name, **changes):
         wildcards = SimpleNamespace(video="a", preset=name)
-        return needs_of(name, **{name: changes}).plan.params("optimize")["version"](wildcards)
+        return needs_of(name, **{name: changes}).plan.step("optimize", wildcards).version()
 
     unchanged = version("omnimotion-depth")
     assert version("cadex") == version("cadex-nomatch") == unchanged + 1

@@ -38,6 +38,10 @@ def plan_of(**keys):
     return make_plan(keys, "c.yaml")
 
 
+def key_of(plan, stage, wildcards):
+    return plan.keys.of(plan.step(stage, wildcards)).digest
+
+
 def besides_frames(plan, stage, wildcards):
     return {name: path for name, path in plan.inputs_of(stage, wildcards).items() if name not in ("frames", "meta")}
 
@@ -96,10 +100,10 @@ def test_matches_without_flows_come_from_their_sources(videos):
         "depth": f"results/a/depth/{depth}/depth.npy",
     }
     assert besides_frames(plan, "sparse", of("a", key=tracks)) == {}  # the user's file counts by its content
-    before = plan.params("sparse")["content"](of("a", key=tracks))
+    before = key_of(plan, "sparse", of("a", key=tracks))
     (videos / "a.tracks.npz").write_text("new")
     plan = plan_of(methods=["omnimotion"], overrides={"omnimotion": ALL_SOURCES})
-    assert plan.params("sparse")["content"](of("a", key=tracks)) != before
+    assert key_of(plan, "sparse", of("a", key=tracks)) != before
     assert set(plan.inputs_of("tracks", of("a", "omnimotion"))) == {"frames", "meta", "model", "queries"}
 
 
@@ -125,9 +129,7 @@ def test_depth_files_are_known_by_names_and_sizes(videos):
     def folder(video: str, **options):
         plan = plan_of(methods=["omnimotion-depth"], overrides={"all": {"depth": {"kind": "file", **options}}})
         (key,) = plan.methods["depth"]
-        return str(plan.params("depth")["folder"](of(video, key=key))), plan.params("depth")["content"](
-            of(video, key=key)
-        )
+        return str(plan.params("depth")["folder"](of(video, key=key))), key_of(plan, "depth", of(video, key=key))
 
     (videos / "d" / "color").mkdir(parents=True)
     (videos / "d" / "color" / "0.jpg").touch()
@@ -136,7 +138,7 @@ def test_depth_files_are_known_by_names_and_sizes(videos):
     assert before[0] == "videos/d"
     (videos / "d" / "raw_depth" / "depth" / "0.npy").write_bytes(b"12")
     assert folder("d") != before
-    assert folder("a") == ("None", "")  # a video file contains nothing else
+    assert folder("a")[0] == "None"  # a video file contains nothing else
     assert folder("a", folder="old/{video}/x")[0] == "old/a/x"
 
 
@@ -197,7 +199,7 @@ def test_options_that_would_move_the_ends_of_a_shot_are_refused(videos):
 
 def test_sources_are_known_by_content(videos):
     def source(name: str, folder: str | Path = "videos"):
-        return plan_of(methods=["chain"], videos=str(folder)).params("frames")["source"](of(name))
+        return key_of(plan_of(methods=["chain"], videos=str(folder)), "frames", of(name))
 
     before = source("a"), source("c")
     (videos / "c" / "0.png").touch()
@@ -230,7 +232,7 @@ def test_files_beside_a_video_count_for_its_queries_alone(videos):
 def test_a_table_of_deeplabcut_depends_on_the_crop_and_skeleton_of_its_project(videos):
     def digest(config):
         (videos.parent / "config.yaml").write_text(config)
-        return plan_of(methods=["chain"]).params("queries")["content"](of("a"))
+        return key_of(plan_of(methods=["chain"]), "queries", of("a"))
 
     crops = "cropping: true\nx1: 1\nx2: 9\ny1: 0\ny2: 9", "video_sets: {a.mp4: {crop: '2, 9, 0, 9'}}"
     configs = ("iteration: 0", *crops, "skeleton: [[nose, tail]]")
@@ -238,7 +240,7 @@ def test_a_table_of_deeplabcut_depends_on_the_crop_and_skeleton_of_its_project(v
     assert len(set(map(digest, configs))) == 1
     (videos / "a.queries.csv").write_text("scorer,kim,kim\n")
     assert len(set(map(digest, configs))) == 4
-    assert digest("iteration: 1") == plan_of(methods=["chain"]).videos.content(videos / "a.queries.csv")
+    assert digest("iteration: 1") == digest("iteration: 0")
     assert digest(f"{crops[0]}\niteration: 1") == digest(crops[0])
 
 

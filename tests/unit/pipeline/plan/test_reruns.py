@@ -1,4 +1,4 @@
-"""Which stages run again when one key changes. The plan's keys and parameters decide it, as Snakemake compares them."""
+"""Which stages run again when one key changes. Those whose results get another key."""
 
 from __future__ import annotations
 
@@ -7,9 +7,12 @@ from typing import Any
 
 import pytest
 
-from everypoint.config.flow import POWERS
+from everypoint.base.artifacts.runs.key import Key
+from everypoint.config.flow import POWERS, Dis, count_pairs
+from everypoint.config.presets import load_preset, preset_names
 from everypoint.pipeline.plan.make import make_plan
 from everypoint.pipeline.plan.plan import Plan
+from everypoint.pipeline.stages.framework.keys import Keys
 
 
 @pytest.fixture(autouse=True)
@@ -19,34 +22,17 @@ def _videos(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
 
 
-def jobs_of(plan: Plan) -> dict[tuple[str, ...], Any]:
-    """Parameters and inputs of every job, by its address."""
-    wanted, found = plan.products(["a"]), {}
-    while wanted:
-        result = wanted.pop()
-        if result.job not in found:
-            options = plan.step(result.stage, result).options()
-            found[result.job] = (options, {"all": plan.inputs(result)})
-            wanted += plan.inputs(result)
-    return found
+def keys_of(plan: Plan) -> set[tuple[str, str]]:
+    """The stage and the key of every result of the video."""
+    steps = (step for wanted in plan.steps("a") for step in wanted.with_inputs())
+    return {(step.stage.name, plan.keys.of(step).digest) for step in steps}
 
 
 def reruns(preset: str, changes: Mapping[str, Any], start: Mapping[str, Any] | None = None) -> set[str]:
     """The stages that run when a preset's keys change after a finished run."""
     overrides = [{preset: {**(start or {}), **change}} for change in ({}, changes)]
     plans = [make_plan({"methods": [preset], "overrides": one}, "c") for one in overrides]
-    before, after = (jobs_of(plan) for plan in plans)
-    changed = {address for address, job in after.items() if before.get(address) != job}
-    while True:  # and everything that reads what they write
-        made = {f"/{address[1]}/{address[0]}/{address[2]}".rstrip("/") for address in changed}
-        more = {
-            address
-            for address, (_, inputs) in after.items()
-            if address not in changed and any(part + "/" in str(inputs) for part in made)
-        }
-        if not more:
-            return {address[0] for address in changed}
-        changed |= more
+    return {stage for stage, _ in keys_of(plans[1]) - keys_of(plans[0])}
 
 
 MODEL = {"matches", "optimize", "pseudo_depth", "tracks", "overlay"}
@@ -82,6 +68,40 @@ MODEL = {"matches", "optimize", "pseudo_depth", "tracks", "overlay"}
 )  # fmt: skip
 def test_a_key_runs_the_stages_that_depend_on_it(preset, changes, stages):
     assert reruns(preset, changes) == stages
+
+
+# If one changes, users' models are fitted again. Change it only with a correction of these models.
+MODEL_KEYS = {
+    "cadex": "322c38cb",
+    "cadex-fast": "997164b1",
+    "cadex-nomatch": "e4056ff7",
+    "motion-model": "20d6c0e7",
+    "omnimotion": "49255f96",
+    "omnimotion-depth": "ddb935fc",
+    "omnimotion-fast": "8ad0b6d8",
+    "omnimotion-lite": "affc6e36",
+    "omnimotion-raft": "578726f4",
+}
+
+
+def test_no_model_has_a_new_key():
+    plan = make_plan({"methods": [name for name in preset_names() if load_preset(name).fits_model]}, "c")
+    steps = [plan.step("optimize", plan.videos.path("a", "optimize", name)) for name in plan.presets]
+    keys = Keys(frames=Key("any"), reads_clips=False)
+    assert {step.key: keys.of(step).digest[:8] for step in steps} == MODEL_KEYS
+
+
+def test_an_option_at_its_default_changes_no_key():
+    class Later(Dis):
+        added: int = 3
+
+    assert Later(quality="fast").settings() == Dis(quality="fast").settings() != Dis().settings()
+    assert Later(added=4).settings() != Dis().settings()
+
+
+def test_the_pairs_of_omnimotion_raft_grow_linearly():
+    gaps = load_preset("omnimotion-raft").flow.gaps
+    assert count_pairs(1000, gaps) <= 12 * count_pairs(100, gaps)
 
 
 def test_presets_with_equal_options_share_what_they_read():

@@ -6,7 +6,7 @@ import tomllib
 
 import pytest
 
-from everypoint.pipeline.plan.patches import keeper, records, tested
+from everypoint.pipeline.plan.patches import tested
 from tests.shared import ROOT
 
 
@@ -23,24 +23,7 @@ def test_another_release_is_one_sentence(monkeypatch, version):
         tested.require_tested_snakemake()
 
 
-def test_every_replaced_method_replaces_one():
-    ours = {"__init__", "_named", "_places", "_place_to_read", "parameters", "inputs_of", "is_ours"}
-    for name, method in vars(records.Records).items():
-        if inspect.isfunction(method) and name not in ours:
-            theirs = getattr(records.FilePersistence, name)
-            assert list(inspect.signature(theirs).parameters) == list(inspect.signature(method).parameters), name
-
-
-def test_every_private_name_is_one_of_snakemake():
-    """An assignment to a name that it no longer reads would raise no error."""
-    import snakemake.workflow
-    from snakemake.dag import DAG
+def test_the_command_that_we_replace_is_that_of_snakemake():
     from snakemake.script import PythonScript
 
-    for name in re.findall(r"dag\.(_\w+)", inspect.getsource(keeper)):
-        assert f"self.{name}" in inspect.getsource(DAG.update_needrun), name
-    for name in ("_max_len", "_metadata_path", "_incomplete_path"):
-        assert f"self.{name}" in inspect.getsource(records.FilePersistence), name
-    for name in ("FilePersistence", "DbPersistence"):
-        assert f"persistence = {name}" in inspect.getsource(snakemake.workflow), name
     assert "{py_exec} {fname:q}" in inspect.getsource(PythonScript.execute_script)

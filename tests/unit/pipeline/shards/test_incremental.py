@@ -19,7 +19,6 @@ from everypoint.errors import EverypointError, InputError, ResourceError
 from everypoint.interfaces.commands.run.clean import clean
 from everypoint.pipeline.dataset.layout import Layout
 from everypoint.pipeline.dataset.sources import entry_of
-from everypoint.pipeline.dataset.summary import summary_lines
 from everypoint.pipeline.plan.shards.orders import Order
 from everypoint.pipeline.plan.shards.planner import plan_shards
 from everypoint.pipeline.plan.shards.progress import ClipCounter, WatchedJob, progress_line
@@ -169,7 +168,7 @@ def test_unfinished_clips_fail_the_job_and_are_tried_again_but_failed_ones_only_
 
 
 @pytest.mark.slow
-def test_an_option_affects_the_clips_that_depend_on_it(monkeypatch, caplog):
+def test_an_option_affects_the_clips_that_depend_on_it(monkeypatch):
     write(a="a", b="b")
     Path("videos/b.queries.csv").write_text("t,x,y\n")
     run()
@@ -180,9 +179,8 @@ def test_an_option_affects_the_clips_that_depend_on_it(monkeypatch, caplog):
     Path("videos/b.queries.csv").write_text("t,x,y\n0,1,1\n")
     assert run() == ["b"]
     monkeypatch.setattr(tracks_stage, "VERSION", tracks_stage.VERSION + 1)
-    assert run() == []
-    assert "The tracks of 2 clips are kept" in caplog.text
-    assert run(recompute_outdated=True) == ["a", "b"]
+    assert "an update of everypoint has corrected the stage tracks" in plan_of().notices[0]
+    assert run() == ["a", "b"]
     assert (run(forced={"flow"}), run(forced={"queries"}), run()) == ([], ["a", "b"], [])
 
 
@@ -242,7 +240,7 @@ def test_an_imported_model_is_refused():
         plan_of(methods=["imported"])
 
 
-def test_tracks_stay_when_their_replacement_fails_and_the_reader_is_warned(caplog):
+def test_tracks_whose_replacement_fails_are_not_shown_but_come_back(caplog):
     write(a="a", b="b")
     run()
     told = (
@@ -250,26 +248,22 @@ def test_tracks_stay_when_their_replacement_fails_and_the_reader_is_warned(caplo
     )
     assert plan_of(frames={"start": 100}).notices[0] == told
     assert run(frames={"start": 100}) == ["a", "b"]
-    check_equals_the_folder()
-    assert "2 of 2 clips (a, b) still have the tracks of earlier options" in caplog.text
-    assert "2 of them keep earlier tracks" in summary_lines(Path("results"), {"draft": 2})[0]
-    caplog.clear()
+    dataset = everypoint.open_dataset("results")
+    assert (dataset.names, dataset.failures["status"].to_pylist()) == ([], ["failed", "failed"])
     assert run() == []
     check_equals_the_folder()
     assert not caplog.text
 
 
 @pytest.mark.slow
-def test_one_generation_is_kept_until_it_is_cleaned():
+def test_replaced_tracks_are_kept_until_they_are_cleaned():
     write(a="a", b="b", c="c", d="d")
     run()
     assert "removes the tracks of 3 clips (a, b and 1 more)" in plan_of(videos=["videos/d.mp4"]).notices[0]
     assert run(videos=["videos/d.mp4"]) == run() == []
-    assert [len(run(seed=seed)) for seed in (1, 0, 1, 2, 1, 0)] == [4, 0, 0, 4, 0, 4]
-    assert "for good" not in str(plan_of(seed=1).notices)
-    assert "for good what an earlier change has set aside: the draft tracks of up to 4" in plan_of(seed=2).notices[-1]
-    assert "are set aside" in clean(Path("results"), dry_run=True)
-    assert clean(Path("results")).startswith("Freed")
+    assert [len(run(seed=seed)) for seed in (1, 0, 1, 2, 1, 0)] == [4, 0, 0, 4, 0, 0]
+    assert "can be freed: replaced tracks" in clean(Path("results"), dry_run=True)
+    assert "Freed" in clean(Path("results"))
     check_equals_the_folder()
     assert (run(), len(run(seed=1))) == ([], 4)
 
@@ -303,14 +297,15 @@ def test_a_damaged_file_is_set_aside_and_made_again(file, is_cut, again):
     os.utime(path, (path.stat().st_mtime + 1,) * 2)
     assert run() == list(again)
     check_equals_the_folder()
-    assert len(list(Path("results/.previous").glob("*.damaged"))) == 1
+    assert len(list(Path("results/.damaged").glob("*.damaged"))) == 1
 
 
 def test_tracks_without_dinov2_are_made_again_once_its_weights_are_there(monkeypatch):
     write(a="a")
-    tracks, mock, at_hand = random_tracks("a"), MockSupervisor(), "everypoint.pipeline.plan.weights.is_at_hand"
+    tracks, mock, at_hand = random_tracks("a"), MockSupervisor(), "everypoint.pipeline.stages.framework.keys.is_at_hand"
     tracks.meta["semantic"] = "not searched"
     monkeypatch.setattr(mock, "track", lambda *_: (columns_of(tracks) | {"status": "done"}, npz_bytes(tracks)))
+    monkeypatch.setenv("EVERYPOINT_OFFLINE", "1")
     monkeypatch.setattr(at_hand, lambda *_: False)
     run(mock, methods=["quick"])
     monkeypatch.setattr(at_hand, lambda *_: True)

@@ -59,7 +59,7 @@ def test_real_clips_give_the_tracks_of_their_arrays(tmp_path):
 def test_an_appended_episode_changes_no_other(tmp_path, write):
     def identities(episode):
         videos = make_plan({"videos": str(write(tmp_path / "robot", [episode]))}, "x", tmp_path / "cache").videos
-        return {name: videos.identity(name)[1] for name in videos.entries}
+        return {name: videos.source_content(name) for name in videos.entries}
 
     before, after = identities(TOP[0]), identities({"top": TOP[0]["top"][::-1]})
     assert before.items() < after.items()

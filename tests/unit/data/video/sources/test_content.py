@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from everypoint.data.video.sources import content
-from everypoint.data.video.sources.content import PIECE, PIECES, content_of
+from everypoint.data.video.sources.content import content_of
 
 LONG_AGO = int((time.time() - 10_000) * 1e9)
 
@@ -39,7 +39,7 @@ def read(monkeypatch):
     """Names of the files whose content was read, in any order."""
     names: list[str] = []
     hashed = content._hash
-    monkeypatch.setattr(content, "_hash", lambda file: names.append(file.path.name) or hashed(file))
+    monkeypatch.setattr(content, "_hash", lambda file: names.append(file.name) or hashed(file))
     return names
 
 
@@ -89,15 +89,11 @@ def test_a_file_of_this_very_moment_is_read_again(clip, cache, read):
     assert read
 
 
-@pytest.mark.slow_repeats
-@pytest.mark.parametrize("place", [0, -1], ids=["first", "last"])
-def test_a_large_file_is_known_by_pieces_all_over_it(tmp_path, place):
-    data = bytearray(PIECE * PIECES + 12345)
+def test_every_byte_of_a_large_file_counts(tmp_path):
+    data = bytearray(6_000_000)
     put(tmp_path / "a.mp4", data)
     before = content_of([tmp_path / "a.mp4"])
-    put(tmp_path / "a.mp4", data[:-1])
-    assert content_of([tmp_path / "a.mp4"]) != before
-    data[place] = 1
+    data[70_000] = 1
     put(tmp_path / "a.mp4", data)
     assert content_of([tmp_path / "a.mp4"]) != before
 
@@ -111,18 +107,16 @@ def test_pipes_and_links_that_lead_nowhere_are_left_out(clip, cache):
     assert content_of([clip / "3.bmp"], cache) == content_of([clip / "4.bmp"], cache)
 
 
-@pytest.mark.slow_repeats
-@pytest.mark.parametrize("damage", [b"", b"[]", b"{}", b'{"stamp": 1, "content": ""}'])
-def test_a_damaged_record_is_made_again(clip, cache, damage):
-    before = content_of([clip], cache)
-    (record,) = cache.rglob("*.json")
-    whole = record.read_bytes()
-    record.write_bytes(damage)
-    assert content_of([clip], cache) == before
-    assert record.read_bytes() == whole
+def test_another_process_reads_only_what_a_damaged_cache_has_lost(clip, cache, read):
+    before = [content_of([clip / name], cache) for name in ("0.bmp", "1.bmp")]
+    (file,) = cache.iterdir()
+    file.write_bytes(file.read_bytes()[:-9])
+    content._cache_in.cache_clear()
+    read.clear()
+    assert [content_of([clip / name], cache) for name in ("0.bmp", "1.bmp")] == before
+    assert read == ["1.bmp"]
 
 
-def test_a_cache_that_cannot_be_written_costs_time_only(clip, tmp_path, caplog):
+def test_a_cache_that_cannot_be_written_costs_time_only(clip, tmp_path):
     (tmp_path / "cache").write_text("a file")
     assert content_of([clip], tmp_path / "cache") == content_of([clip])
-    assert "not remembered" in caplog.text

@@ -142,9 +142,9 @@ def test_two_cameras_become_two_videos_with_points_of_their_own(tmp_path, caplog
 
 def test_any_changed_image_of_a_series_changes_its_identity(tmp_path):
     files(tmp_path, *(f"rig/s_{t}_{k}.png" for t in range(3) for k in range(2)))
-    before = make_plan({"videos": str(tmp_path)}, "test").videos.identity("rig-1")
+    before = make_plan({"videos": str(tmp_path)}, "test").videos.source_content("rig-1")
     files(tmp_path, "rig/s_2_1.png")
-    assert make_plan({"videos": str(tmp_path)}, "test").videos.identity("rig-1") != before
+    assert make_plan({"videos": str(tmp_path)}, "test").videos.source_content("rig-1") != before
 
 
 def test_names_that_may_or_may_not_be_series_cause_a_warning(tmp_path):
@@ -174,9 +174,7 @@ def test_images_follow_the_values_of_their_numbers(tmp_path, stems):
     assert [file.stem for file in image_files(tmp_path)] == stems.split()
 
 
-def test_a_missing_time_leaves_a_gap_and_only_a_corrected_order_is_read_again(tmp_path):
-    files(tmp_path, *(f"a/t_{t}.png" for t in (0.25, 0.5, 0.75, 1.25)), *(f"b/t_{t}.png" for t in (1, 2, 3)))
+def test_a_missing_time_leaves_a_gap(tmp_path):
+    files(tmp_path, *(f"a/t_{t}.png" for t in (0.25, 0.5, 0.75, 1.25)))
     meta = read_frames(only_entry(tmp_path / "a"), AS_IS)[1]
     assert np.multiply(meta.timestamps, meta.fps).tolist() == [0, 1, 2, 4]
-    videos = make_plan({"videos": str(tmp_path)}, "test").videos
-    assert [len(videos.identity(name)) for name in "ab"] == [3, 2]

@@ -118,7 +118,7 @@ def test_an_end_without_a_failed_job_is_explained(tmp_path, monkeypatch, capfd, 
 
 def test_a_full_disk_is_named(tmp_path, monkeypatch, capfd):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(watch.shutil, "disk_usage", lambda _: SimpleNamespace(free=4096))
+    monkeypatch.setattr(watch.shutil, "disk_usage", lambda of: SimpleNamespace(free=10**9 * (str(of) != str(tmp_path))))
     assert watch.watch([sys.executable, "-c", "raise SystemExit(1)"], os.environ) == 1
     assert f"The disk of {tmp_path} is full. Free some space" in capfd.readouterr().out
 

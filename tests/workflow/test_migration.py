@@ -1,0 +1,63 @@
+"""Runs in the results of earlier releases: what is right is adopted, and no model is destroyed."""
+
+import os
+import shutil
+
+import pytest
+import yaml
+
+from everypoint.config.load import deep_merge
+from tests.shared import results_of
+from tests.workflow.conftest import Workflow, sha256, snapshot
+from tests.workflow.test_store import expensive, stored_models
+
+pytestmark = pytest.mark.slow
+
+
+def upgraded(release, tmp_path):
+    old = results_of(release)
+    shutil.copytree(old, tmp_path, dirs_exist_ok=True, copy_function=shutil.copyfile)
+    for folder, _, _ in os.walk(tmp_path):
+        os.chmod(folder, 0o755)
+    sources = tmp_path / "results" / "sources.json"
+    sources.write_text(sources.read_text().replace("/data/example", str(tmp_path)))
+    work = Workflow(tmp_path)
+    work.defaults = {}
+    keys = yaml.safe_load((old / "workflow_config.yaml").read_text())
+    work.configure(**deep_merge(keys, {"overlay": {"enabled": False}}))
+    return work
+
+
+def models_of(work):
+    return {path.parent.name: sha256(path) for path in work.results.glob("*/optimize/*/model.pt")}
+
+
+def test_the_last_release_fits_no_model_again(tmp_path):
+    work = upgraded("de50e70a", tmp_path)
+    models, files = models_of(work), snapshot(work.results)
+    assert not expensive(work.finished("-n"))
+    assert snapshot(work.results) == files
+    assert not expensive(work.finished())
+    assert models_of(work) == models
+    assert stored_models(work.results / ".store") == set(models.values())
+    assert work.finished("-n").jobs == []
+
+
+@pytest.mark.parametrize("change", [{"seed": 1}, {"frames": {"max_frames": 4}}], ids=str)
+def test_its_models_are_not_adopted_for_other_options_but_come_back(tmp_path, change):
+    work = upgraded("de50e70a", tmp_path)
+    models, config = models_of(work), work.config
+    work.configure(**deep_merge(config, change))
+    assert work.finished("-n").rules.count("optimize") == len(models)
+    work.finished("--until", "frames")
+    work.configure(**config)
+    assert not expensive(work.finished("--omit-from", "tracks"))
+    assert models_of(work) == models
+
+
+def test_the_models_of_an_older_release_are_kept_in_the_store(tmp_path):
+    work = upgraded("d4aa83e", tmp_path)
+    models = models_of(work)
+    assert "an earlier release has made them" in work.finished("-n").output
+    work.finished("--until", "frames")
+    assert set(models.values()) <= stored_models(work.results / ".store")
