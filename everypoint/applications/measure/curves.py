@@ -10,9 +10,10 @@ from typing import Any, BinaryIO, NamedTuple
 import numpy as np
 
 from everypoint.applications.measure.smoothing import Smoother
-from everypoint.applications.measure.units import in_units, seconds, time_base, unit_of
+from everypoint.applications.measure.units import in_units, seconds, unit_of
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.stored_tracks import Tracks, csv_cell
+from everypoint.base.artifacts.times import WITHHELD, are_repeats, withheld_note
 from everypoint.config.applications.measure import MeasureOptions
 from everypoint.config.load import checked
 from everypoint.errors import InputError, nearest, require
@@ -46,10 +47,11 @@ class Measures:
     """What :meth:`everypoint.Tracks.measure` returns.
 
     Attributes:
-        time: real seconds [T] since the first frame.
+        time: real seconds [T] since the first frame; NaN if they are withheld.
         smoothing: the method, in words.
-        time_base: where the times come from: ``video``, ``capture_fps``, or ``assumed 25 frames per second``.
-        warning: a sentence if the frame rate was only assumed; else empty.
+        time_base: where the times come from: ``video``, ``capture_fps``, ``assumed 25 frames per second``, or
+            ``withheld`` if the source contradicts itself. Speeds and accelerations are then NaN.
+        warning: a sentence if the frame rate was only assumed, or if times are withheld; else empty.
     """
 
     def __init__(self, tracks: Tracks, options: MeasureOptions) -> None:
@@ -57,12 +59,17 @@ class Measures:
         self._tracks, self._options = tracks, options
         self._columns = {str(name): n for n, name in enumerate(tracks.query_ids)}
         self.time = seconds(tracks, options.capture_fps)
-        self.time_base, self.warning = time_base(tracks, options.capture_fps), ""
+        self.time_base, self.warning = "capture_fps" if options.capture_fps else tracks.time_base, ""
         if self.time_base.startswith("assumed"):
             self.warning = f"the video has no frame rate, so times and speeds have an {self.time_base}; set capture_fps"
         self._warned = False
         self.smoothing = f"Savitzky-Golay of order {options.order} over {options.window} frames"
-        self._smoother = Smoother(self.time, options.window, options.order, tracks.meta.get("cuts", ()))
+        is_new = ~are_repeats(tracks.meta, len(self.time))  # a repeated picture is no new measurement
+        self._measured, self._pictures = np.flatnonzero(is_new), np.cumsum(is_new) - 1
+        cuts = np.searchsorted(self._measured, tracks.meta.get("cuts", ())).tolist()
+        self._smoother = Smoother(self.time[is_new], options.window, options.order, cuts)
+        if self.time_base == WITHHELD:
+            self.time, self.warning = np.full_like(self.time, np.nan), withheld_note(tracks.meta["time_conflict"])
         length = unit_of(tracks, options)
         self._units = {name: length + per for name, per in OF_A_POINT.items()} | {"distance": length, "angle": "deg"}
 
@@ -85,7 +92,9 @@ class Measures:
         return {what: self._curve(what, *found[what]) for what in OF_A_POINT}
 
     def speed(self, name: str) -> Curve:
-        """How fast a point moves."""
+        """How fast a point moves. Raises :class:`InputError` if the times are withheld."""
+        if self.time_base == WITHHELD:
+            raise InputError(self.warning)
         return self.point(name)["speed"]
 
     def distance(self, one: str, other: str) -> Curve:
@@ -157,14 +166,16 @@ class Measures:
         if name not in self._columns:
             raise InputError(f"there is no track {name!r} to measure", cure=nearest(name, list(self._columns)[:100]))
         tracks, n = self._tracks, self._columns[name]
-        xy = np.where(tracks.visible[:, n, None], tracks.xy[:, n], np.nan)
+        xy = np.where(tracks.visible[:, n, None], tracks.xy[:, n], np.nan)[self._measured]
         near = in_units(xy[:, None] + np.array([(0, 0), (STEP, 0), (0, STEP)]), self._options, tracks)
-        spread = (near[:, 1:] - near[:, :1]) / STEP * tracks.error[:, n, None, None] / MEAN_DISTANCE
+        spread = (near[:, 1:] - near[:, :1]) / STEP * tracks.error[self._measured, n, None, None] / MEAN_DISTANCE
         covariance = spread.mT @ spread
         frames, weights = self._smoother.weights(np.isfinite(near[:, 0, 0]))
+        if self.time_base == WITHHELD:
+            weights[1:] = np.nan
         values = np.einsum("dtw,twi->dti", weights, near[frames, 0])
         others = np.einsum("dtw,twij->dtij", weights[1:] ** 2, covariance[frames])
-        return list(map(_Vector, values, (covariance, *others)))
+        return list(map(_Vector, values[:, self._pictures], np.stack([covariance, *others])[:, self._pictures]))
 
 
 def _direction(xy: np.ndarray) -> np.ndarray:

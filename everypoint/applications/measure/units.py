@@ -7,27 +7,26 @@ import numpy as np
 from everypoint.applications.measure.homography import fitted, mapped
 from everypoint.applications.measure.lens import undistorted
 from everypoint.base.artifacts.stored_tracks import Tracks
+from everypoint.base.artifacts.times import are_repeats, likely_times
 from everypoint.config.applications.measure import MeasureOptions
 from everypoint.errors import ConfigError
 
 
 def seconds(tracks: Tracks, capture_fps: float | None) -> np.ndarray:
-    """Real time [T] since the first frame. In slow motion the usual step is one frame of the camera; gaps stay gaps."""
-    times = np.array(tracks.times, np.float64)
-    if capture_fps is None or len(times) < 2:
+    """Real time [T] since the first frame, even if it is withheld.
+
+    With ``capture_fps``, the usual step between two pictures is one frame of the camera; gaps stay gaps.
+    """
+    times = likely_times(tracks.meta, tracks.fps, len(tracks.xy))
+    is_new = ~are_repeats(tracks.meta, len(times))
+    steps = np.diff(times[is_new])
+    if (steps <= 0).any():  # time stamps that do not rise tell nothing
+        times, steps = (np.cumsum(is_new) - 1) / tracks.fps, np.full(len(steps), 1 / tracks.fps)
+    if capture_fps is None or not len(steps):
         return times
-    steps = np.diff(times)
     usual = np.quantile(steps, 0.5, method="lower")
     step = steps[np.abs(steps - usual) <= usual / 4].mean()  # stamps may be rounded to milliseconds
     return times / step * int(tracks.meta.get("stride", 1)) / capture_fps
-
-
-def time_base(tracks: Tracks, capture_fps: float | None) -> str:
-    """Where :func:`seconds` come from, in words."""
-    if capture_fps is not None:
-        return "capture_fps"
-    rate = tracks.fps * int(tracks.meta.get("stride", 1))
-    return f"assumed {rate:g} frames per second" if tracks.meta.get("assumed_rate") else "video"
 
 
 def pixel_aspect(tracks: Tracks) -> float:

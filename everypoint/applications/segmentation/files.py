@@ -111,9 +111,11 @@ def _matte_folders(objects: ObjectMasks, folder: Path) -> dict[int, Path]:
 
 
 def _write_table(objects: ObjectMasks, path: Path) -> None:
-    lines = [",".join(["object", "number", "t", "time_s", *MEASURES, "frame"])]
-    for name, *values in map(dict.values, objects.table()):
-        lines.append(",".join([csv_cell(name), *("" if math.isnan(of) else f"{round(of, 4)}" for of in values)]))
+    rows = objects.table()
+    lines = [",".join(rows[0] if rows else ["object", "number", "t", "time_s", *MEASURES, "frame"])]
+    for row in rows:
+        cells = (csv_cell(of) if isinstance(of, str) else "" if math.isnan(of) else round(of, 4) for of in row.values())
+        lines.append(",".join(map(str, cells)))
     atomic.write_text(path, "\n".join(lines) + "\n")
 
 

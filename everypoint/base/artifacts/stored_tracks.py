@@ -18,6 +18,7 @@ from everypoint import __version__
 from everypoint.base.artifacts import atomic, recordings
 from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.base.artifacts.points import Role
+from everypoint.base.artifacts.times import STATED, capture_times, time_base
 from everypoint.errors import ArtifactError, InputError, nearest, shown
 
 if TYPE_CHECKING:
@@ -77,8 +78,13 @@ class Tracks:
 
     @property
     def times(self) -> list[float]:
-        """Seconds from the first tracked frame to each."""
-        return self.meta.get("times") or [t / self.fps for t in range(len(self.xy))]
+        """Seconds from the capture of the first tracked frame to that of each; NaN if the source contradicts itself."""
+        return list(map(float, capture_times(self.meta, self.fps, len(self.xy))))
+
+    @property
+    def time_base(self) -> str:
+        """Where ``times`` come from: ``video``, ``assumed 25 frames per second``, or ``withheld``."""
+        return time_base(self.meta, self.fps)
 
     @property
     def start_time(self) -> float:
@@ -133,7 +139,7 @@ class Tracks:
         if times := meta.get("times"):
             meta["times"] = [time - times[first] for time in times[first : last + 1]]
         if times or "start_time" in meta:
-            meta["start_time"] = self.start_time + self.times[first]
+            meta["start_time"] = self.start_time + (times[first] if times else first / self.fps)
         return dataclasses.replace(self, **arrays, queries=queries, meta=meta)
 
     @property
@@ -254,7 +260,7 @@ def _read_arrays(path: str | os.PathLike[str]) -> dict[str, Any]:
 def save_tracks_csv(path: str | os.PathLike[str], tracks: Tracks) -> None:
     """Write one row per query and frame, with raster coordinates in pixels of the original frames."""
     frames, points = tracks.visible.shape
-    times = _texts([f"{t},{time:.4f}," for t, time in enumerate(tracks.times)])
+    times = _texts([f"{t},{time:.4f},".replace("nan", "") for t, time in enumerate(tracks.times)])
     source_header, sources = _source_columns(tracks)
     at_once = max(1, ROWS_AT_ONCE // max(1, frames))
 
@@ -276,11 +282,14 @@ def save_tracks_csv(path: str | os.PathLike[str], tracks: Tracks) -> None:
 def _source_columns(tracks: Tracks) -> tuple[bytes, np.ndarray]:
     """The end of the header and of each frame's rows, as in :func:`_texts`: where the frame is in the source."""
     header, numbers = b",source_frame,source_time_s", tracks.source_frames
-    ends = [f",{frame},{tracks.start_time + time:.4f}" for frame, time in zip(numbers, tracks.times, strict=True)]
+    played = tracks.meta.get("times") or np.arange(len(numbers)) / tracks.fps
+    ends = [f",{frame},{tracks.start_time + time:.4f}" for frame, time in zip(numbers, played, strict=True)]
     if starts := tracks.meta.get("file_starts"):
         header, names = header + b",source_file,file_frame", [csv_cell(shown(name)) for name in tracks.meta["files"]]
         places = zip(ends, numbers, np.searchsorted(starts, numbers, side="right") - 1, strict=True)
         ends = [f"{end},{names[file]},{frame - starts[file]}" for end, frame, file in places]
+    if (base := tracks.time_base) != STATED:
+        header, ends = header + b",time_base", [f"{end},{base}" for end in ends]
     return header + b"\n", _texts([f"{end}\n" for end in ends])
 
 

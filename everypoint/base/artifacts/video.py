@@ -23,6 +23,7 @@ SAME_TIME = 0.002  # s; some containers count in milliseconds
 EXTRACTED = "frames.json"  # describes a frames.npy that was written apart from video.json
 _HASH = "frames_sha256"
 _OPTIONAL = {"clock": "auto", "timed_by": "", "files": [], "file_starts": [], "title": ""}
+_OF_CAPTURE = {"slowdown": 1.0, "repeats": [], "converted_rate": False, "time_conflict": ""}  # see .times
 
 
 @dataclass(frozen=True)
@@ -48,7 +49,7 @@ class VideoMeta:
     original_width: int
     start: int = 0
     stride: int = 1
-    timestamps: list[float] = field(default_factory=list)  # seconds, one per frame
+    timestamps: list[float] = field(default_factory=list)  # seconds, one per frame; those of a video file as it plays
     cuts: list[int] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
     assumed_rate: bool | None = None  # the source has no times, so ``fps`` is a guess; None: no calibration was read
@@ -62,16 +63,20 @@ class VideoMeta:
     files: list[str] = field(default_factory=list)  # of a joined recording, relative to the folder of the first
     file_starts: list[int] = field(default_factory=list)  # the first frame of each, as far as the frames in use reach
     title: str = ""  # what people call the video, if its name cannot show that
+    slowdown: float = 1.0  # seconds for which one second of slow motion or of a time-lapse plays
+    repeats: list[int] = field(default_factory=list)  # frames of the source that show the picture before them again
+    converted_rate: bool = False  # these were inserted to raise the rate, and replace no lost pictures
+    time_conflict: str = ""  # why the times of capture are unknown, and which option decides
 
     def as_json(self) -> dict[str, Any]:
         """Its fields, without the optional ones that are unset, so that the keys of stored results stay the same."""
-        fields = dataclasses.asdict(self)
-        return {name: value for name, value in fields.items() if name not in _OPTIONAL or value != _OPTIONAL[name]}
+        fields, unset = dataclasses.asdict(self), _OPTIONAL | _OF_CAPTURE
+        return {name: value for name, value in fields.items() if name not in unset or value != unset[name]}
 
     @property
     def as_key(self) -> dict[str, Any]:
         """The fields that a result may depend on."""
-        return dataclasses.replace(self, title="").as_json()
+        return {name: value for name, value in self.as_json().items() if name not in ("title", *_OF_CAPTURE)}
 
     @property
     def readable_name(self) -> str:
@@ -116,6 +121,7 @@ class VideoMeta:
             "cuts": list(self.cuts),
             **({"times": times, "start_time": self.timestamps[0]} if times else {}),
             **{name: value for name in calibration if (value := getattr(self, name))},
+            **{name: value for name, unset in _OF_CAPTURE.items() if (value := getattr(self, name)) != unset},
             **({"clock": self.clock} if self.clock != "auto" else {}),
             **({"files": self.files, "file_starts": self.file_starts} if self.files else {}),
             **({"pixel_aspect": self.pixel_aspect} if self.pixel_aspect != 1 else {}),
