@@ -11,7 +11,6 @@ dependencies:
       - filelock==4.2.11
       - huggingface-hub==2.4.0
       - imagecodecs==2026.3.6
-      - imageio-ffmpeg==0.8.1
       - jinja2==3.1.6
       - llvmlite==0.50.0
       - matplotlib==3.11.2

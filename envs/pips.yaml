@@ -12,7 +12,6 @@ dependencies:
       - filelock==4.2.11
       - huggingface-hub==2.4.0
       - imagecodecs==2026.3.6
-      - imageio-ffmpeg==0.8.1
       - numpy==2.4.6
       - opencv-python-headless==5.0.0.93
       - pillow==13.0.0

@@ -11,7 +11,6 @@ dependencies:
       - filelock==4.2.11
       - huggingface-hub==2.4.0
       - imagecodecs==2026.3.6
-      - imageio-ffmpeg==0.8.1
       - llvmlite==0.50.0
       - numba==0.68.1
       - numpy==2.4.6

@@ -18,6 +18,7 @@ from unittest import mock
 
 import numpy as np
 import torch
+from imageio_ffmpeg import get_ffmpeg_exe
 
 import everypoint
 from benchmarks.accuracy import clips
@@ -28,7 +29,6 @@ from benchmarks.common.runs import markdown, provenance
 from benchmarks.workflow.suites import catalogue
 from everypoint.base.host import progress
 from everypoint.config.cost import LAG_FRAMES, STEP_FRAMES
-from everypoint.data.video.decoding.process import ffmpeg_path
 from everypoint.data.video.writing.encode import write_mp4
 
 SHORT_CLIPS = {"whole": ["india", "camel", "bmx-trees"], "robots": ["stack-0", "wrist-0"], "long": ["box"]}
@@ -69,7 +69,7 @@ def write_replay(frames: np.ndarray, path: Path) -> None:
     """Encode the frames forwards and backwards once, and repeat that for ``PASSES`` passes."""
     write_mp4(once := path.with_stem("once"), (frame for way in (frames, frames[::-1]) for frame in way), 30, crf=14)
     repeats = ["-stream_loop", str(PASSES // 2 - 1), "-i", str(once), "-c", "copy"]
-    subprocess.run([ffmpeg_path(), "-v", "error", *repeats, str(path)], check=True)
+    subprocess.run([get_ffmpeg_exe(), "-v", "error", *repeats, str(path)], check=True)
 
 
 def replay() -> Table:

@@ -20,10 +20,10 @@ from pathlib import Path
 import cv2
 import numpy as np
 import psutil
+from imageio_ffmpeg import get_ffmpeg_exe
 
 from benchmarks.common.runs import markdown, provenance
 from everypoint.base.artifacts.stored_tracks import load_tracks
-from everypoint.data.video.decoding.process import ffmpeg_path
 from everypoint.data.video.writing.encode import write_mp4
 
 SIZE, PERIOD, RADIUS, POINTS = (1080, 1920), 240, 100, 10
@@ -50,7 +50,7 @@ def write_loop(path: Path) -> None:
 
 def write_video(loop: Path, folder: Path, count: int) -> np.ndarray:
     """Write ``long.mp4``, without encoding it again, and its queries. Returns the true tracks [T, N, 2]."""
-    command = [ffmpeg_path(), "-v", "error", "-stream_loop", "-1", "-i", str(loop), "-c", "copy"]
+    command = [get_ffmpeg_exe(), "-v", "error", "-stream_loop", "-1", "-i", str(loop), "-c", "copy"]
     subprocess.run([*command, "-frames:v", str(count), str(folder / "long.mp4")], check=True)
     truth = np.random.default_rng(1).uniform((400, 400), (1700, 900), (POINTS, 2)) - shifts(count)[:, None]
     starts = [0] * (POINTS - 2) + [count // 2] * 2

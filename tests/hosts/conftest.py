@@ -8,9 +8,9 @@ from pathlib import Path
 import cv2
 import numpy as np
 import pytest
+from imageio_ffmpeg import get_ffmpeg_exe
 
 import everypoint
-from everypoint.data.video.decoding.process import ffmpeg_path
 from tests.shared import ROOT
 
 OTHERS = ROOT / ".venv-hosts/others/bin/python"
@@ -51,7 +51,17 @@ def video(request, tmp_path):
         cv2.imwrite(str(tmp_path / f"shot/shot.{1001 + t}.png"), image.round().astype(np.uint8))
     if request.param == "images":
         return tmp_path / "shot"
-    command = [ffmpeg_path(), "-v", "error", "-r", "30", "-start_number", "1001", "-i", tmp_path / "shot/shot.%d.png"]
+    command = [
+        get_ffmpeg_exe(),
+        "-v",
+        "error",
+        "-r",
+        "30",
+        "-start_number",
+        "1001",
+        "-i",
+        tmp_path / "shot/shot.%d.png",
+    ]
     command += ["-vf", f"settb=1/600,setpts='{STAMPS[request.param]}'", "-fps_mode", "passthrough"]
     subprocess.run(
         [*command, "-enc_time_base", "1:600", "-qp", "0", "-pix_fmt", "yuv420p", tmp_path / "shot.mp4"], check=True

@@ -12,7 +12,7 @@ from typing import Any
 from everypoint import __version__
 from everypoint.data.assets.registry import registry
 
-PACKAGES = ("torch", "numpy", "scipy", "opencv-python-headless", "imageio-ffmpeg", "timm", "snakemake")
+PACKAGES = ("torch", "numpy", "scipy", "opencv-python-headless", "av", "timm", "snakemake")
 
 
 def software_used(presets: Mapping[str, Mapping[str, Any]]) -> dict[str, Any]:

@@ -59,15 +59,6 @@ def longest_path() -> int | None:
     return None
 
 
-def for_c_library(path: str | os.PathLike[str]) -> str | None:
-    """A path by which OpenCV can open a file. On Windows it must be ASCII: its short form, or None if there is none."""
-    name = os.fspath(path)
-    if sys.platform == "win32" and not name.isascii():
-        short = ctypes.create_unicode_buffer(2**15)
-        return short.value if _KERNEL.GetShortPathNameW(name, short, len(short)) and short.value.isascii() else None
-    return name
-
-
 def program(name: str) -> str:
     """The path of a program on the PATH; raises FileNotFoundError. Windows would look in the working directory, too."""
     for folder in filter(os.path.isabs, os.get_exec_path()):
@@ -170,13 +161,6 @@ def handling(numbers: Iterable[int], handler: Callable[[int, Any], object]) -> I
         for number in numbers if threading.current_thread() is threading.main_thread() else ():
             restoring.callback(signal.signal, number, signal.signal(number, handler))
         yield
-
-
-def without_ctrl_c() -> dict[str, Any]:
-    """Options of ``Popen`` for a child that the terminal's Ctrl-C does not reach."""
-    if sys.platform == "win32":
-        return {"creationflags": subprocess.CREATE_NEW_PROCESS_GROUP}
-    return {"process_group": 0}
 
 
 def give_way() -> None:

@@ -9,6 +9,7 @@ TAP-Vid (Doersch et al. 2022).
 from __future__ import annotations
 
 import csv
+import itertools
 import logging
 import os
 import re
@@ -18,17 +19,16 @@ from pathlib import Path
 
 import numpy as np
 
-from everypoint.base.artifacts.atomic import atomic_path, load_npz, save_npz
-from everypoint.data.video.decoding.ffmpeg import QUIET, input_options, probe
-from everypoint.data.video.decoding.packets import frame_index
-from everypoint.data.video.decoding.process import Child, ffmpeg_path
+from everypoint.base.artifacts.atomic import load_npz, save_npz
+from everypoint.data.video.decoding.ffmpeg import probe
+from everypoint.data.video.decoding.frame_stream import FrameStream
+from everypoint.data.video.writing.encode import write_mp4
 from everypoint.errors import ArtifactError, EverypointError, InputError
 
 log = logging.getLogger(__name__)
 
 FPS = 25
 MAX_FRAMES = 250
-TIMEOUT = 300.0  # seconds for one clip
 ID = re.compile(r"^[A-Za-z0-9_-]{1,32}$")
 
 
@@ -170,11 +170,7 @@ def _build_clip(clip: KineticsClip, source: Path, output: Path) -> Path:
     annotations = output / f"{clip.name}.annotations.npz"
     if video.is_file() and _finished(annotations):
         return video
-    _resample(source, video)
-    index = frame_index(stream := probe(video))
-    if index is None:
-        raise InputError(f"{video} has no frames")
-    frames, (height, width) = len(index.stamps), stream.size
+    frames, height, width = _resample(source, video)
     if frames > clip.points.shape[1]:
         raise InputError(f"{source} has {frames} frames at {FPS} fps", f"the table has {clip.points.shape[1]}")
     points = clip.points[:, :frames] - np.array([0.5 / width, 0.5 / height], np.float32)
@@ -189,12 +185,13 @@ def _finished(annotations: Path) -> bool:
         return False
 
 
-def _resample(source: Path, video: Path) -> None:
-    """Convert to 25 frames per second and at most 250 frames, without sound and with an even width and height."""
-    command = [ffmpeg_path(), *QUIET, "-y", *input_options(source, "mp4/mov"), "-map", "0:v:0", "-an", "-sn", "-dn"]
-    command += ["-vf", f"fps={FPS},scale=trunc(iw/2)*2:trunc(ih/2)*2", "-frames:v", str(MAX_FRAMES), "-c:v", "libx264"]
-    command += ["-preset", "veryfast", "-crf", "12", "-pix_fmt", "yuv420p", "-movflags", "+faststart", "-f", "mp4"]
-    with atomic_path(video) as temporary, Child([*command, f"file:{temporary.resolve()}"], TIMEOUT) as child:
-        if child.finish():
-            late = f"ffmpeg did not finish within {TIMEOUT:.0f} s"
-            raise InputError(f"{source} cannot be decoded", late if child.timed_out else child.log.reason(""))
+def _resample(source: Path, video: Path) -> tuple[int, int, int]:
+    """Convert to 25 frames per second and at most 250 frames, with even sides; returns frames, height and width."""
+    stream = probe(source)
+    height, width = (max(2, side - side % 2) for side in stream.size)
+    reader = FrameStream(stream, count=MAX_FRAMES, size=(height, width), fps=FPS)
+    frames = iter(reader)
+    if (first := next(frames, None)) is None:
+        raise InputError(f"{source} cannot be decoded", reader.log.reason("it has no frames"))
+    write_mp4(video, itertools.chain([first], frames), FPS, crf=12, effort="veryfast")
+    return len(reader.stamps), height, width

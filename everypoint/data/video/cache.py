@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import itertools
 import logging
 import os
 from collections.abc import Callable, Iterable
@@ -70,19 +69,11 @@ def cached_per_file(size: int) -> Callable[[Callable[..., T]], Callable[..., T]]
 
 def of_files(paths: Iterable[Path], read: Callable[[Path], T], kind: Any, cache: Path | None) -> dict[Path, T]:
     """The sizes that ``read`` finds in files, of the type ``kind``. Each is remembered until its file changes."""
-    return of_batches(paths, lambda some: [read(*some)], 1, kind, cache)
-
-
-def of_batches(
-    paths: Iterable[Path], read: Callable[[list[Path]], Iterable[T]], batch: int, kind: Any, cache: Path | None
-) -> dict[Path, T]:
-    """The same with a function that reads up to ``batch`` files at once."""
     known = (cache and recall(cache, dict[str, tuple[list[int], kind]])) or {}
     stamps = {path: stamp_of(path) for path in paths}
     missing = [path for path, stamp in stamps.items() if known.get(str(path), [None])[0] != stamp]
-    batches = [missing[first : first + batch] for first in range(0, len(missing), batch)]
     with ThreadPoolExecutor(AT_ONCE) as pool:
-        found = itertools.chain.from_iterable(pool.map(read, batches))
+        found = pool.map(read, missing)
         known |= {str(path): (stamps[path], of) for path, of in zip(missing, found, strict=True)}
     if cache and missing:
         remember(cache, known, "the sizes of videos are")

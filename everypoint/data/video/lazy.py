@@ -5,12 +5,12 @@ from __future__ import annotations
 import contextlib
 import logging
 import threading
-from collections import OrderedDict
 from collections.abc import Generator, Sequence
 from dataclasses import replace
 from typing import Any
 
 import numpy as np
+from cachetools import LRUCache
 
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.sections import STORED_MB, FramesOptions
@@ -81,8 +81,8 @@ class LazyFrames(FrameArray):
 
     def _reset(self) -> None:
         self._lock = threading.RLock()
-        self._cache: OrderedDict[int, np.ndarray] = OrderedDict()  # the one used last is last
-        self._decoders: list[_Decoder] = []  # likewise
+        self._cache: LRUCache[int, np.ndarray] = LRUCache(self._capacity)
+        self._decoders: list[_Decoder] = []  # the one used last is last
         self._sources: dict[bool, Seekable] = {}
 
     def __getstate__(self) -> dict[str, Any]:
@@ -96,7 +96,10 @@ class LazyFrames(FrameArray):
         return f"LazyFrames({shown(self._entry.path.name)}, shape={self.shape})"
 
     def cache_at_least(self, count: int) -> None:
-        self._capacity = max(self._capacity, count)
+        with self._lock:
+            if count > self._capacity:
+                kept, self._capacity, self._cache = self._cache, count, LRUCache(count)
+                self._cache.update(kept)
 
     def close(self) -> None:
         """End the decoders and free the cache. Frames can still be read."""
@@ -105,7 +108,7 @@ class LazyFrames(FrameArray):
             self._cache.clear()
 
     def every(self, step: int, first: int = 0) -> LazyFrames:
-        """The frames ``[first::step]``, still on demand. ffmpeg does not convert those between them."""
+        """The frames ``[first::step]``, still on demand. FFmpeg does not convert those between them."""
         meta, times = self._meta, self._meta.timestamps[first::step]
         start, stride = meta.start + first * meta.stride, meta.stride * step
         chosen = replace(meta, start=start, stride=stride, frames=len(times), timestamps=times, cuts=[])
@@ -144,14 +147,11 @@ class LazyFrames(FrameArray):
                 if at > t - self._capacity // 2 or at >= first:
                     self._keep(at, frame)
             self._decoders.append(decoder)  # not after an error, which has ended it
-        self._cache.move_to_end(t)
         return self._cache[t]
 
     def _keep(self, t: int, frame: np.ndarray) -> None:
         self._cache[t] = frame.copy()
         self._cache[t].flags.writeable = False
-        if len(self._cache) > self._capacity:
-            self._cache.popitem(last=False)
 
     def _block_start(self, t: int) -> int:
         """The first of the frames that are decoded together with t when reading backwards: a keyframe if possible."""

@@ -18,6 +18,7 @@ VIDEO_SUFFIXES = frozenset(  # of the formats in everypoint/data/video/decoding/
     | {".mpg", ".mpeg", ".mpe", ".m1v", ".m2v", ".vob", ".mod", ".ts", ".mts", ".m2ts", ".m2t", ".wmv", ".asf", ".flv"}
     | {".dv", ".mxf", ".ogv", ".y4m", ".h264", ".264", ".h265", ".265", ".hevc", ".ivf", ".mjpg", ".mjpeg"}
 )
+TIFF_SUFFIXES = frozenset({".tif", ".tiff", ".btf", ".tf2", ".tf8"})  # of stacks; the last three are BigTIFF
 IMAGE_SUFFIXES = frozenset({".jpg", ".jpeg", ".png", ".bmp", ".tif", ".tiff", ".webp"})
 UNREADABLE = "if it is still being written, wait until it is finished; otherwise repair it, or move it elsewhere"
 _DIGITS = re.compile(r"[0-9]+")

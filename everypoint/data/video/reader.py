@@ -21,7 +21,7 @@ from everypoint.data.video.decoding.packets import FrameIndex, frame_index, inde
 from everypoint.data.video.decoding.process import Log
 from everypoint.data.video.decoding.ranges import in_frames
 from everypoint.data.video.decoding.seek import Seekable, SeekableStills, SeekableVideo, agrees
-from everypoint.data.video.decoding.stills import STILL_FPS, files_hash, is_stills, open_stills
+from everypoint.data.video.decoding.stills import STILL_FPS, is_stills, open_stills
 from everypoint.data.video.frame_cache import FrameCache
 from everypoint.data.video.memory import SHARE
 from everypoint.data.video.sizes import MAX_FRAMES, chosen_frames, working_size
@@ -74,7 +74,7 @@ class Reader(FrameCache):
     def _open_joined(self) -> Opened:
         video = JoinedVideo(self._entry, self._options)
         meta = decode.described_joined(self._entry, self._options, video)
-        return _Unhashed.of(meta, lambda: files_hash(list(video.starts))), SeekableJoined(video, meta.size), None
+        return _Unhashed.of(meta, video.source_hash), SeekableJoined(video, meta.size), None
 
     def _open_video(self) -> Opened:
         stream, options = probe(self._entry.path, self._entry.key), self._options
@@ -103,7 +103,8 @@ class Reader(FrameCache):
         notes = shape_notes(stream) + colour_notes(stream)
         notes += damage(Log(), stream, times, options) + gap_notes(stream, times, options)
         fps = decode.rate_of(times, stream.fps or STILL_FPS, options.stride)
-        meta = calibrated(decode.described(self._entry, options, stream.size, fps, times, notes), of_stream(stream))
+        meta = decode.described(self._entry, options, stream.size, fps, times, notes)
+        meta = calibrated(meta, of_stream(self._entry, stream, times, options.stride))
         source = SeekableVideo(stream, options, len(times), meta.size, index, begun)
         return _Unhashed.of(meta, lambda: video_hash(self._entry, options)), source, None
 

@@ -8,23 +8,18 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from everypoint.config.cost import Size
 from everypoint.config.sections import FramesOptions
-from everypoint.data.video.cache import of_batches
+from everypoint.data.video.cache import of_files
 from everypoint.data.video.decoding.image_header import image_size
-from everypoint.data.video.paths import bytes_of, image_files
+from everypoint.data.video.paths import TIFF_SUFFIXES, bytes_of, image_files
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.tapvid import sizes_of
 from everypoint.errors import EverypointError
 
-if TYPE_CHECKING:
-    from everypoint.data.video.decoding.ffmpeg import Stream
-
 HEADER = 1 << 18  # bytes of an image file that include its size, even after an EXIF thumbnail
 CACHE = "sizes.json"
-HEADERS_AT_ONCE = 16
 MAX_FRAMES = 100_000  # in use, per video
 
 
@@ -64,7 +59,7 @@ def source_sizes(entries: Iterable[Entry], cache_folder: Path | None = None) -> 
     """
     entries = list(entries)
     files = [file for entry in entries if entry.kind == "video" for file in entry.files]
-    videos = of_batches(files, _all_probed, HEADERS_AT_ONCE, Size | None, cache_folder and cache_folder / CACHE)
+    videos = of_files(files, _probed, Size | None, cache_folder and cache_folder / CACHE)
     pickles = {entry.path for entry in entries if entry.kind == "tapvid"}
     items = {path: sizes_of(path, cache_folder) for path in pickles}
 
@@ -89,27 +84,16 @@ def _of_images(folder: Path) -> Size | None:
     return Size(len(files), *size) if size else None
 
 
-def _all_probed(paths: list[Path]) -> list[Size | None]:
-    from everypoint.data.video.decoding.ffmpeg import headers_of  # only needed for video files
-
-    known = headers_of(paths) if len(paths) > 1 else {}
-    return [_size_of(known[path]) if path in known else _probed(path) for path in paths]
-
-
 def _probed(path: Path) -> Size | None:
     from everypoint.data.video.decoding import tiff  # only needed for video files
-    from everypoint.data.video.decoding.ffmpeg import probe
+    from everypoint.data.video.decoding.ffmpeg import header_of
 
     try:
-        if path.suffix.lower() in tiff.SUFFIXES:
+        if path.suffix.lower() in TIFF_SUFFIXES:
             pages = tiff.pages_of(path)
             return Size(len(pages), *pages[0].size)
-        stream = probe(path)
+        stream = header_of(path)
     except (EverypointError, OSError):
         return None
-    return _size_of(stream)
-
-
-def _size_of(stream: Stream) -> Size | None:
     frames = stream.expected_frames
     return Size(frames, *stream.size) if frames else None

@@ -18,7 +18,7 @@ from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.stages.framework.declaration import ENTRY, SHOT, Frames, Role, Stage, Step
 from everypoint.pipeline.stages.framework.video import source_files
 
-VERSION = 3
+VERSION = 4
 PIXELS_VERSION = 1  # counts for expensive stages in place of VERSION: raising it fits all models again
 
 logger = logging.getLogger(__name__)
@@ -65,9 +65,19 @@ def _options(step: Step) -> dict[str, Any]:
     return {name: value for name, value in options.depends().items() if name not in unread}
 
 
+def _corrections(step: Step) -> int:
+    """1 for joined files that may overlap, whose repeated frames release 0.7 has kept; else 0."""
+    if (entry := step.video.entry) is None or not entry.further:
+        return 0
+    from everypoint.data.video.decoding.joined import may_overlap
+
+    return int(may_overlap(entry))
+
+
 STAGE = Stage(
     __name__,
     role=Role.DECODING,
+    corrections=_corrections,
     frames=Frames.NONE,
     inputs={"shots": "shots"},
     outputs={"frames": "frames.npy", "meta": "video.json"},

@@ -38,13 +38,14 @@ from everypoint.data.video.decoding.packets import frame_index
 from everypoint.data.video.decoding.pixels import resize_frame, size_text
 from everypoint.data.video.decoding.ranges import cached_index, cached_stream, check_listing, in_frames, range_notes
 from everypoint.data.video.decoding.seek import decode_from
-from everypoint.data.video.decoding.stills import STILL_FPS, files_hash, is_stills, open_stills
+from everypoint.data.video.decoding.stills import STILL_FPS, is_stills, open_stills
 from everypoint.data.video.memory import SHORTEN, GrowingFrames, check_fits
 from everypoint.data.video.paths import UNREADABLE, shown, source_name
 from everypoint.data.video.sizes import MAX_FRAMES, chosen_frames, working_size
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.growth import has_only_grown, snapshot_of
 from everypoint.data.video.sources.identity import video_hash
+from everypoint.data.video.timing.repeats import RepeatDetector
 from everypoint.errors import InputError, ResourceError
 
 MANY = 400  # frames that take long enough for a progress bar
@@ -97,13 +98,13 @@ def stream_frames(
 
 def read_array(array: np.ndarray, options: FramesOptions, fps: float) -> tuple[np.ndarray, VideoMeta]:
     """The same as :func:`read_frames`, for frames uint8 [T, H, W, 3] RGB in memory. They are copied."""
-    entry = Entry("frames", "images", Path("frames"))
+    entry = Entry("frames", "images", Path("frames")).with_clock(options.clock)
     options = in_frames(entry, options, fps)
     chosen = chosen_frames(len(array), options)
     held = GrowingFrames(entry.name)
     seen = _pass_on(entry, options, (array[index] for index in chosen), held.add)
     frames, times = held.frames(), even_times(seen.frames, fps, options)
-    meta = described(entry, options, seen.size, fps, times, [], hashlib.sha256(frames).hexdigest(), seen)
+    meta = described(entry, options, seen.size, fps, times, [], hashlib.sha256(frames.data).hexdigest(), seen)
     return frames, calibrated(meta, Calibration(assumed_rate=fps is STILL_FPS))  # the default, not a 25 that was passed
 
 
@@ -125,6 +126,7 @@ class Seen(NamedTuple):
     size: tuple[int, int]  # in which they came
     cuts: list[int]
     bars: BarDetector
+    repeats: RepeatDetector
 
 
 def _pass_on(
@@ -132,7 +134,7 @@ def _pass_on(
 ) -> Seen:
     """Hand every frame at working size to ``keep``."""
     detector = None if options.on_cut == "ignore" else CutDetector()
-    size, count, bars = (0, 0), 0, BarDetector()
+    size, count, bars, repeats = (0, 0), 0, BarDetector(), RepeatDetector()
     for frame in frames:
         if count == MAX_FRAMES:
             raise too_many(entry)
@@ -144,9 +146,10 @@ def _pass_on(
         if detector is not None:
             detector.add(small)
         bars.add(small)
+        repeats.add(small)
         keep(small)
         count += 1
-    return Seen(count, size, detector.cuts(options.cut_threshold) if detector else [], bars)
+    return Seen(count, size, detector.cuts(options.cut_threshold) if detector else [], bars, repeats)
 
 
 def described(
@@ -167,6 +170,7 @@ def described(
     cuts = seen.cuts if seen else []
     if cuts and options.on_cut == "warn":
         notes = [*notes, *cut_notes(cuts)]
+    repeats = seen.repeats.repeats() if seen and entry.clock != "none" else []
     height, width = working_size(*original, options)
     return VideoMeta(
         name=entry.name,
@@ -186,6 +190,8 @@ def described(
         picture=seen.bars.picture(original) if seen else None,
         clock=entry.clock,
         title=entry.title,
+        repeats=[options.start + t * options.stride for t in repeats],
+        converted_rate=bool(seen and repeats and seen.repeats.is_converted(repeats)),
     )
 
 
@@ -227,24 +233,18 @@ def _read_video(entry: Entry, stream: Stream, options: FramesOptions, keep: Call
     expected = len(chosen_frames(stream.expected_frames or 0, options))
     seen = _pass_on(entry, options, _counted(frames, expected), keep)  # these have their working size already
     count = seen.frames
-    if reader.timed_out:
-        raise InputError(f"{shown(entry.path.name)} cannot be read", f"no frame was decoded for {reader.seconds:.0f} s")
-    if count < 2 and reader.log.errors:
-        why = f"it is damaged and only {count} of its frames can be read ({reader.log.reason('')})"
+    if count < 2 and (reason := reader.log.reason("its end is missing" if stream.cut_off else "")):
+        why = f"it is damaged and only {count} of its frames can be read ({reason})"
         raise InputError(f"{shown(entry.path.name)} cannot be used", why, UNREADABLE)
     declared = stream.fps or STILL_FPS
-    times = reader.times(count)
+    times = [stamp / 1e6 for stamp in reader.stamps[:count]]
     notes = (
         shape_notes(stream) + colour_notes(stream) + size_notes(reader.log, stream) + range_notes(entry, options, count)
     )
-    if times is None:
-        notes.append(f"it has no time stamps; we assume {declared:g} frames per second")
-        times = even_times(count, declared, options)
-    else:
-        notes += damage(reader.log, stream, times, options) + gap_notes(stream, times, options)
+    notes += damage(reader.log, stream, times, options) + gap_notes(stream, times, options)
     fps = rate_of(times, declared, options.stride)
     meta = described(entry, options, stream.size, fps, times, notes, video_hash(entry, options), seen)
-    return calibrated(meta, of_stream(stream))
+    return calibrated(meta, of_stream(entry, stream, times, options.stride, reader.log.restarts))
 
 
 def _read_joined(
@@ -255,7 +255,7 @@ def _read_joined(
     if in_memory:
         check_fits(entry.name, count, size)
     seen = _pass_on(entry, options, _counted(SeekableJoined(video, size).frames(0), count), keep)
-    return replace(described_joined(entry, options, video, seen), source_hash=files_hash(list(video.starts)))
+    return replace(described_joined(entry, options, video, seen), source_hash=video.source_hash())
 
 
 def described_joined(entry: Entry, options: FramesOptions, video: JoinedVideo, seen: Seen | None = None) -> VideoMeta:
@@ -264,18 +264,20 @@ def described_joined(entry: Entry, options: FramesOptions, video: JoinedVideo, s
     notes = video.notes + range_notes(entry, options, len(times))
     fps = rate_of(first.times, video.stream.fps or STILL_FPS, 1)
     meta = described(entry, options, video.stream.size, fps, times, notes, seen=seen)
-    meta = calibrated(with_files(meta, entry, video.starts), of_stream(video.stream))
+    stated = of_stream(entry, video.stream, times, options.stride, sum(one.restarts for one in video.chapters))
+    stated = stated._replace(time_conflict=video.conflict or stated.time_conflict)
+    meta = calibrated(with_files(meta, entry, video.starts), stated)
     return replace(meta, timed_by="gaps between files", playback_fps=fps) if video.has_gaps else meta
 
 
 def _whole(reader: FrameStream, limit: int) -> Iterator[np.ndarray]:
-    """The frames of a GIF that is cut off, without the incomplete last picture, which ffmpeg returns as a frame."""
+    """The frames of a GIF that is cut off, without the incomplete last picture, which FFmpeg returns as a frame."""
     last, count = None, 0
     for frame in reader:
         if last is not None:
             yield last
         last, count = frame.copy(), count + 1
-    if last is not None and not (reader.log.errors and count < limit):
+    if last is not None and not (reader.log.reason() and count < limit):
         yield last
 
 

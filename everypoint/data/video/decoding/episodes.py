@@ -5,13 +5,12 @@ from __future__ import annotations
 import math
 
 from everypoint.config.sections import FramesOptions
+from everypoint.data.video.calibration import RATE_TOLERANCE
 from everypoint.data.video.decoding.ranges import cached_index, cached_stream, timeline_of
 from everypoint.data.video.decoding.stills import PICTURE_KINDS
 from everypoint.data.video.sources.archives.reading import open_pictures
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError, shown
-
-RATE_TOLERANCE = 0.01  # relative; 29.97 counts as 30
 
 
 def within_episode(entry: Entry, options: FramesOptions) -> tuple[FramesOptions, list[str]]:
@@ -31,10 +30,9 @@ def within_episode(entry: Entry, options: FramesOptions) -> tuple[FramesOptions,
     stored = stream.expected_frames or length
     if stored != length and (index := cached_index(entry.path, entry.key)):  # a header's number is an estimate
         stored = len(index.stamps)
-    if fps and stream.fps and not math.isclose(fps, stream.fps, rel_tol=RATE_TOLERANCE):
-        notes.append(f"its video has a rate of {stream.fps:g} frames per second, but its data set declares {fps:g}")
-        if stored != length:
-            raise _unpaired(entry, f"{notes[0]}, and {_other_length(stored, length)}")
+    if stored != length and fps and stream.fps and not math.isclose(fps, stream.fps, rel_tol=RATE_TOLERANCE):
+        rates = f"its video has a rate of {stream.fps:g} frames per second, but its data set declares {fps:g}"
+        raise _unpaired(entry, f"{rates}, and {_other_length(stored, length)}")
     if stored > length:
         if (count := len(range(options.start, length, options.stride))) < 2:
             raise InputError(f"{entry.name} has fewer than two frames in use", _other_length(stored, length))

@@ -1,81 +1,66 @@
-"""Decode a video while it arrives, from a pipe or a network camera, with as little delay as ffmpeg allows."""
+"""Decode a video while it arrives, from a pipe or a network camera, with as little delay as FFmpeg allows."""
 
 from __future__ import annotations
 
 import contextlib
 import itertools
+import math
 import os
-import queue
 import re
 import threading
 import time
 from collections.abc import Iterable, Iterator
-from io import BufferedReader
-from typing import cast
 
 import numpy as np
 
-from everypoint.base.host import system
+from everypoint.base.host.system import processors
 from everypoint.data.video.decoding.containers import CONTAINERS, HEAD, container_starting
-from everypoint.data.video.decoding.ffmpeg import MAX_RATE, QUIET
-from everypoint.data.video.decoding.frame_stream import pam_shape
+from everypoint.data.video.decoding.ffmpeg import MAX_RATE
 from everypoint.data.video.decoding.multipart import regular_parts
-from everypoint.data.video.decoding.pixels import MAX_PIXELS
-from everypoint.data.video.decoding.process import Child, Log, ffmpeg_path
+from everypoint.data.video.decoding.pixels import MAX_PIXELS, resize_frame
+from everypoint.data.video.decoding.process import Input, Request
 from everypoint.errors import InputError
 
-MEMORY_BYTES = 6 * 2**30
-FOREVER_SECONDS = threading.TIMEOUT_MAX / 2
+MEMORY_BYTES = 6 * 2**30  # not the usual limit, so a feed has a worker of its own
 WITHOUT_TIMES = ("mpjpeg", "mjpeg", "h264", "hevc")  # demuxers that invent their time stamps
 MULTIPART = rb"(?i)\s*(--|content-)"  # the first boundary or header of JPEG images in multipart/x-mixed-replace
-PROBE_MICROSECONDS = 200_000  # of the stream, which ffmpeg reads before the first frame; its default is 5 s
-OUTPUT = [
-    "-map", "0:V:0", "-filter:v",
-    "scale=flags=bilinear,format=rgb24,settb=AVTB,metadata=add:key=k:value=v,"
-    "metadata=print:key=k:file='pipe\\:2':direct=1,settb=1/25,setpts=N",
-    "-fps_mode", "passthrough", "-enc_time_base", "1:25",
-    "-threads", "1",  # each further thread of the encoder would hold back a frame
-    "-c:v", "pam", "-avioflags", "direct", "-f", "image2pipe", "pipe:1",
-]  # fmt: skip
-
-
-class _StampLog(Log):
-    """Also receives the time of each frame, since the video itself takes the only other pipe."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.seconds: queue.SimpleQueue[float | None] = queue.SimpleQueue()
-
-    def _take(self, line: str) -> None:
-        if match := re.search(r"frame:\d+ +pts:(-?\d+|NOPTS) +pts_time:\S+$", line):
-            self.seconds.put(None if match[1] == "NOPTS" else int(match[1]) / 1e6)
-        elif line != "k=v":
-            super()._take(line)
+PROBE_MICROSECONDS = "200000"  # of the stream, which FFmpeg reads before the first frame; its default is 5 s
+_DECODER = {"name": "", "threads": processors(), "thread_type": "SLICE", "max_pixels": MAX_PIXELS}  # frame threads lag
+_TO_RGB = ("scale", "flags=bilinear"), ("format", "rgb24")
+_CALLS: dict[str, object] = {
+    "header": {},
+    "frames": {"decoder": _DECODER, "before": [], "after": _TO_RGB, "chosen": (0, None, 1), "seek": None},
+}
 
 
 class Feed:
-    """One run of ffmpeg. Iterate to get new arrays uint8 [H, W, 3] RGB, each with its time stamp in seconds or None.
+    """One connection. Iterate to get new arrays uint8 [H, W, 3] RGB, each with its time stamp in seconds or None.
+
+    All frames get the size of the first.
 
     Args:
-        options: how ffmpeg opens its standard input.
-        chunks: what it reads there.
+        source: what the decoder opens.
+        chunks: what it reads at ``pipe:0``.
         patience: seconds without a frame after which the feed ends.
         has_times: whether the time stamps are the sender's.
+
+    Attributes:
+        fps: the rate that the stream declares, once it has delivered a frame.
     """
 
-    def __init__(self, options: list[str], chunks: Iterable[bytes], patience: float, *, has_times: bool) -> None:
-        self.log, self.has_times = _StampLog(), has_times
+    def __init__(self, source: Input, chunks: Iterable[bytes], patience: float, *, has_times: bool) -> None:
+        self._request = Request(source, _CALLS, patience, MEMORY_BYTES)
+        self.log, self.has_times = self._request.log, has_times
+        self.fps: float | None = None
         self.backlog_seconds = 0.0  # rises while the input waits for the decoder, and falls while there is none
-        decoder = ["-thread_type", "slice", "-max_pixels", str(MAX_PIXELS)]  # frame threads would add a frame each
-        command = [ffmpeg_path(), *QUIET, "-filter_threads", "1", *decoder, *options, "-i", "pipe:0", *OUTPUT]
-        theirs, ours = os.pipe()
-        self._child = Child(command, patience, memory=MEMORY_BYTES, read=True, side=theirs, log=self.log, detached=True)
-        os.close(theirs)
-        threading.Thread(target=self._copy, args=(chunks, ours), daemon=True).start()
+        pipe = self._request.worker.input
+        threading.Thread(target=self._copy, args=(chunks, os.dup(pipe.fileno())), daemon=True).start()
+        with contextlib.suppress(OSError):  # the worker has died, which iterating reports
+            pipe.close()
 
     @classmethod
     def of_bytes(
-        cls, chunks: Iterator[bytes], name: str, patience: float = FOREVER_SECONDS, *, is_multipart: bool = False
+        cls, chunks: Iterator[bytes], name: str, patience: float = math.inf, *, is_multipart: bool = False
     ) -> Feed:
         """Decode a stream of bytes. As for files, its start decides the demuxer, which may open nothing else."""
         head = b""
@@ -92,48 +77,33 @@ class Feed:
             cure = "it must send MJPEG, H.264, MPEG-TS, Matroska or the like, not a web page, a playlist or raw pixels"
             raise InputError(f"{name} sends no video", cure=cure)
         has_times = demuxer not in WITHOUT_TIMES
-        probe = ["-analyzeduration", str(PROBE_MICROSECONDS)] if has_times else ["-probesize", "32"]
-        options = ["-protocol_whitelist", "pipe", *probe, "-f", demuxer]
-        return cls(options, chunks, patience, has_times=has_times)
+        probe = {"analyzeduration": PROBE_MICROSECONDS} if has_times else {"probesize": "32"}
+        source = Input("pipe:0", demuxer, {"protocol_whitelist": "pipe", "max_pixels": str(MAX_PIXELS), **probe})
+        return cls(source, chunks, patience, has_times=has_times)
 
     @classmethod
     def of_rtsp(cls, address: str, patience: float) -> Feed:
-        """Decode RTSP over TCP, at an address without line breaks.
-
-        All users of a machine can read command lines. So the address, with its password, goes through the pipe instead,
-        as a script for the demuxer ``concat``.
-        """
-        quoted = address.replace("'", r"'\''")
-        settings = {"rtsp_transport": "tcp", "allowed_media_types": "video", "analyzeduration": PROBE_MICROSECONDS}
-        script = f"file '{quoted}'\n" + "".join(f"option {name} {value}\n" for name, value in settings.items())
-        options = ["-protocol_whitelist", "pipe,tcp", "-probesize", "32", "-safe", "0", "-f", "concat"]
-        return cls(options, [os.fsencode(script)], patience, has_times=True)
-
-    @property
-    def fps(self) -> float | None:
-        """The rate that the stream declares, once it has delivered a frame."""
-        video = next((listed.text for listed in self.log.streams if listed.kind == "Video"), "")
-        rate = re.search(r"([\d.]+) (fps|tbr)", video)
-        return float(rate[1]) if self.has_times and rate and 0 < float(rate[1]) <= MAX_RATE else None
+        """Decode RTSP over TCP. The address, with its password, reaches the worker through a pipe."""
+        options = {"protocol_whitelist": "tcp", "rtsp_transport": "tcp", "allowed_media_types": "video"}
+        options |= {"analyzeduration": PROBE_MICROSECONDS, "max_pixels": str(MAX_PIXELS)}
+        return cls(Input(address, "rtsp", options), [], patience, has_times=True)
 
     def __iter__(self) -> Iterator[tuple[np.ndarray, float | None]]:
-        with self._child as child:
-            pipe = cast(BufferedReader, child.process.stdout)
-            system.widen_pipe(pipe.fileno())  # after each read, this thread waits for the interpreter's lock
-            while shape := pam_shape(pipe, "the stream"):
-                image = np.empty(shape, np.uint8)
-                if pipe.readinto(image.data) < image.nbytes:
-                    break
-                seconds = self.log.seconds.get()
-                yield image, seconds if self.has_times else None
-                child.moved()
+        size = None
+        for message, data in self._request:
+            if "stamp" in message:
+                size = size or tuple(message["size"])
+                image = resize_frame(np.array(data, np.uint8).reshape(*message["size"], 3), size)
+                yield image, message["stamp"] / 1e6 if self.has_times else None
+            elif self.has_times and 0 < (rate := message["fps"] or message["guessed_fps"]) <= MAX_RATE:
+                self.fps = round(rate, 2)
 
     def stop(self) -> None:
-        """End ffmpeg at once, and with it the iteration. Any thread may call this."""
-        self._child.process.kill()
+        """End the decoder at once, and with it the iteration. Any thread may call this."""
+        self._request.stop()
 
     def _copy(self, chunks: Iterable[bytes], descriptor: int) -> None:
-        """Write into ffmpeg's pipe until either side ends, and close it."""
+        """Write into the worker's pipe until either side ends, and close it."""
         try:
             with contextlib.suppress(OSError):
                 written = time.perf_counter()

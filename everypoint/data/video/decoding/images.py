@@ -24,17 +24,16 @@ def read_image(path: Path) -> np.ndarray:
     return decode_raw(bytes_of(path), shown(path.name))
 
 
-def decode_raw(data: bytes | np.ndarray, name: str, size: tuple[int, int] | None = None) -> np.ndarray:
-    """Decode an image to uint8 or uint16 [H, W, 1, 3 or 4] in RGB(A) order, upright if it stores an orientation.
+def decode_raw(data: bytes, name: str) -> np.ndarray:
+    """Decode an image to uint8 or uint16 [H, W, 1, 3 or 4] in RGB(A) order, upright and with straight alpha.
 
-    ``size`` (H, W) is that in the header, if it is known. Raises :class:`InputError` if the data are not a complete
-    image of at most 65 million pixels. Alpha is straight, but a TIFF in an array still needs :func:`straightened`.
+    Raises :class:`InputError` if the data are not a complete image of at most 65 million pixels.
     """
-    size = size or image_size(bytes(data))
+    size = image_size(data)
     if size is None:
         raise InputError(f"{name} is not a readable image", cure=UNREADABLE)
     check_pixels(name, *size)
-    start = bytes(data[:2])
+    start = data[:2]
     jpeg = start == b"\xff\xd8"
     try:
         image = cv2.imdecode(np.asarray(memoryview(data)), cv2.IMREAD_COLOR if jpeg else cv2.IMREAD_UNCHANGED)
@@ -42,16 +41,14 @@ def decode_raw(data: bytes | np.ndarray, name: str, size: tuple[int, int] | None
         raise InputError(f"{name} cannot be decoded", str(error.err), UNREADABLE) from error
     pixels = channels(image, name)
     if start not in (b"II", b"MM"):  # OpenCV has turned TIFFs and JPEGs
-        return pixels if jpeg else turned(pixels, orientation(bytes(data)))
-    return straightened(pixels, tiff.alpha_of(io.BytesIO(data))) if isinstance(data, bytes) else pixels
+        return pixels if jpeg else turned(pixels, orientation(data))
+    alpha = tiff.alpha_of(io.BytesIO(data)) if pixels.shape[2] == 4 else 0
+    # OpenCV returns 16 bits as they are stored, but premultiplies straight alpha of 8 bits.
+    return straightened(pixels, alpha == tiff.PREMULTIPLIED or (alpha == tiff.STRAIGHT and pixels.dtype == np.uint8))
 
 
-def straightened(image: np.ndarray, declared: int) -> np.ndarray:
-    """A TIFF that OpenCV has decoded, with straight alpha. ``declared`` is its :func:`.tiff.alpha_of`.
-
-    OpenCV returns 16 bits as they are stored, but premultiplies straight alpha of 8 bits.
-    """
-    premultiplied = declared == tiff.PREMULTIPLIED or (declared == tiff.STRAIGHT and image.dtype == np.uint8)
+def straightened(image: np.ndarray, premultiplied: bool) -> np.ndarray:
+    """An image with straight alpha, from one whose colours may be ``premultiplied`` by their alpha."""
     opaque = np.iinfo(image.dtype).max
     if image.shape[2] != 4 or not premultiplied or image[..., 3].min() == opaque:
         return image

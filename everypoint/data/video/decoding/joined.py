@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import bisect
+import contextlib
 import dataclasses
+import itertools
 import math
 from collections.abc import Generator, Iterator
 from pathlib import Path
@@ -11,24 +13,30 @@ from typing import NamedTuple
 
 import numpy as np
 
+from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.cache import cached_per_file
-from everypoint.data.video.decoding.ffmpeg import Stream, probe
+from everypoint.data.video.decoding.ffmpeg import Stream, header_of, probe
 from everypoint.data.video.decoding.frame_stream import FrameStream
 from everypoint.data.video.decoding.notes import colour_notes, damage, gap_notes, shape_notes
 from everypoint.data.video.decoding.packets import FrameIndex, frame_index
 from everypoint.data.video.decoding.pixels import size_text
 from everypoint.data.video.decoding.process import Log
-from everypoint.data.video.decoding.seek import Seekable, SeekableVideo, agrees
-from everypoint.data.video.decoding.stills import STILL_FPS
+from everypoint.data.video.decoding.seek import Seekable, SeekableVideo, agrees, decode_from
+from everypoint.data.video.decoding.stills import STILL_FPS, files_hash
 from everypoint.data.video.paths import shown
-from everypoint.data.video.sizes import chosen_frames
+from everypoint.data.video.sizes import chosen_frames, working_size
 from everypoint.data.video.sources.discover import Entry
-from everypoint.data.video.timing.gaps import Gap, gap_between
+from everypoint.data.video.timing.gaps import SEAMLESS, Gap, gap_between
+from everypoint.data.video.timing.repeats import MAX_SIDE, place_of, thumbnail
 from everypoint.errors import InputError
 
 CACHED_FILES = 1024
 MAX_NOTES = 10
+COMPARED_FRAMES = 4  # at the start of a file that may overlap with the one before
+MAX_OVERLAP_SECONDS = 30.0
+
+_cached_header = cached_per_file(CACHED_FILES)(header_of)
 
 
 class Chapter(NamedTuple):
@@ -38,6 +46,7 @@ class Chapter(NamedTuple):
     frame_index: FrameIndex | None
     times: list[float]  # of its frames, in seconds from the first
     notes: list[str]
+    restarts: int  # of its clock
 
     @property
     def seconds(self) -> float:
@@ -55,29 +64,61 @@ def _chapter(path: Path) -> Chapter:
         times = [stamp / 1e6 for stamp in index.stamps]
     else:
         index, reader = None, FrameStream(stream, size=(16, 16), rough=True)
-        count, log = sum(1 for _ in reader), reader.log
-        times = reader.times(count) or [number / (stream.fps or STILL_FPS) for number in range(count)]
+        times, log = [reader.stamps[-1] / 1e6 for _ in reader], reader.log
     if not times:
         raise InputError(f"{shown(path.name)} cannot be joined", log.reason("it has no frame"), "leave it out")
     own_seconds = stream.duration and stream.duration - stream.start  # Matroska's includes the time before its start
     notes = damage(log, dataclasses.replace(stream, duration=own_seconds), times, FramesOptions())
     notes += gap_notes(stream, times, FramesOptions())
-    return Chapter(stream, index, [time - times[0] for time in times], [f"{shown(path.name)}: {one}" for one in notes])
+    named = [f"{shown(path.name)}: {one}" for one in notes]
+    return Chapter(stream, index, [time - times[0] for time in times], named, log.restarts)
+
+
+def may_overlap(entry: Entry) -> bool:
+    """Whether the headers and names of joined videos suggest that one repeats the last frames of another."""
+    with contextlib.suppress(InputError):  # TIFF files, or a video whose job explains the error
+        for before, after in itertools.pairwise(map(_cached_header, entry.files)):
+            seconds = (before.duration or 0) - before.start * (before.container == "matroska/webm")
+            if gap_between(before, after, seconds, entry.clock).seconds < -2 / (before.fps or STILL_FPS):
+                return True
+    return False
+
+
+def _repeated(last: Chapter, chapter: Chapter, gap: Gap) -> int:
+    """How many of the last frames of a file the next one shows again. Pictures are compared if a clock suggests it."""
+    frame = 1 / (last.stream.fps or STILL_FPS)
+    least, most = -gap.seconds - gap.slack - frame, min(gap.slack - gap.seconds + frame, MAX_OVERLAP_SECONDS)
+    is_suggested = gap.seconds < -frame / 2 and least < most
+    return _overlap(last.stream.path, chapter.stream.path, least, most) if is_suggested else 0
+
+
+@cached_per_file(CACHED_FILES)
+def _overlap(path: Path, following: Path, least: float, most: float) -> int:
+    """The number of such frames if they last from ``least`` to ``most`` seconds; 0 unless their pictures prove it."""
+    before, after = _chapter(path), _chapter(following)
+    first, end = (bisect.bisect_left(before.times, before.seconds - seconds) for seconds in (most, least))
+    size = working_size(*before.stream.size, FramesOptions(max_side=2 * MAX_SIDE))
+    tail = decode_from(before.stream, before.frame_index, range(first, len(before.times)), size)[1]
+    head = FrameStream(after.stream, count=COMPARED_FRAMES, size=size)
+    place = place_of(list(map(thumbnail, head)), list(map(thumbnail, tail)))
+    return 0 if place is None or not 0 < first + place <= end else len(before.times) - first - place
 
 
 class JoinedVideo:
     """The files of an entry, as far as the frames in use reach. Later files are not opened.
 
     Attributes:
-        chapters: these files.
+        chapters: these files, without the last frames if the next file shows them again.
         starts: the number of the first frame of each.
         times: of all their frames, in seconds.
         chosen: the numbers of the frames in use.
         has_gaps: whether time passes between some of the files.
+        conflict: why that time is unknown; else empty.
         notes: warnings.
 
     Raises:
-        InputError: a file cannot be read, or its frames have another size than those of the first.
+        InputError: a file cannot be read, its frames have another size than those of the first, or it overlaps with
+            the one before in an unknown place.
     """
 
     def __init__(self, entry: Entry, options: FramesOptions | None = None) -> None:
@@ -86,24 +127,45 @@ class JoinedVideo:
         self.chapters: list[Chapter] = []
         self.starts: dict[Path, int] = {}
         self.times: list[float] = []
-        self.has_gaps, notes, end = False, list[str](), 0.0
+        self.has_gaps, self.conflict, self._dropped, notes = False, "", 0, list[str]()
         for path in entry.files:
-            chapter, gap = _chapter(path), Gap()
+            chapter, begin = _chapter(path), 0.0
             if self.chapters:
-                chapter, last = self._like_the_first(chapter), self.chapters[-1]
-                gap = gap_between(last.stream, chapter.stream, last.seconds, entry.clock)
+                chapter = self._like_the_first(chapter)
+                begin = self._join(chapter, entry.clock, notes)
             self.chapters.append(chapter)
             self.starts[path] = len(self.times)
-            self.times += [round(end + gap.seconds + time, 6) for time in chapter.times]
-            self.has_gaps |= gap.seconds > 0
-            end += gap.seconds + chapter.seconds
-            notes += filter(None, [gap.note, *chapter.notes])
+            self.times += [round(begin + time, 6) for time in chapter.times]
+            notes += chapter.notes
             if len(self.times) >= needed:
                 break
         self.chosen = chosen_frames(len(self.times), options)
         self.stream = self.chapters[0].stream
         more = [f"{len(notes) - MAX_NOTES} more warnings concern its later files"] if len(notes) > MAX_NOTES else []
         self.notes = shape_notes(self.stream) + colour_notes(self.stream) + notes[:MAX_NOTES] + more
+
+    def source_hash(self) -> str:
+        """Hex sha256 of the files. It differs if frames of theirs are left out."""
+        whole = files_hash(list(self.starts))
+        return fingerprint_of([whole, self._dropped]) if self._dropped else whole
+
+    def _join(self, chapter: Chapter, clock: str, notes: list[str]) -> float:
+        """Return the second at which a further file begins. Drops the frames that it repeats, and adds to ``notes``."""
+        last = self.chapters[-1]
+        gap, begin = gap_between(last.stream, chapter.stream, last.seconds, clock), self.times[-len(last.times)]
+        self.conflict = self.conflict or gap.conflict
+        if gap.seconds > gap.slack:
+            self.has_gaps = True
+            notes.append(f"{gap.note}, and count in its times")
+            return begin + last.seconds + gap.seconds
+        if count := _repeated(last, chapter, gap):
+            self.chapters[-1], self._dropped = last._replace(times=last.times[:-count]), self._dropped + count
+            del self.times[-count:]
+            return begin + last.times[-count]
+        if gap.seconds < -gap.slack:
+            what = f"{shown(chapter.stream.path.name)} cannot be joined"
+            raise InputError(what, f"{gap.note}, but their pictures do not tell where", f"trim one of them; {SEAMLESS}")
+        return begin + last.seconds
 
     def _like_the_first(self, chapter: Chapter) -> Chapter:
         """A chapter with the range of 16-bit values of the first, so that its brightness does not jump."""

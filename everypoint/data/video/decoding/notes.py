@@ -8,7 +8,6 @@ from everypoint.config.sections import FramesOptions
 from everypoint.data.video.decoding.colours import HDR
 from everypoint.data.video.decoding.containers import JOINABLE, TRANSPORT_STREAMS
 from everypoint.data.video.decoding.ffmpeg import Stream
-from everypoint.data.video.decoding.frame_stream import fits_frames
 from everypoint.data.video.decoding.pixels import size_text
 from everypoint.data.video.decoding.process import Log
 from everypoint.errors import some
@@ -25,26 +24,25 @@ def shape_notes(stream: Stream) -> list[str]:
 
 def colour_notes(stream: Stream) -> list[str]:
     """A sentence about HDR."""
-    kind = HDR.get(stream.colours.transfer)
-    if stream.tone_mapped:
-        return [f"it is HDR ({kind}); its frames, and the videos and images made from them, are tone-mapped to SDR"]
-    return [f"it is HDR ({kind}), which this ffmpeg cannot tone-map, so images of it look pale"] if kind else []
+    note = "its frames, and the videos and images made from them, are tone-mapped to SDR"
+    return [f"it is HDR ({HDR[stream.colours.transfer]}); {note}"] if stream.tone_mapped else []
 
 
 def size_notes(log: Log, stream: Stream) -> list[str]:
     """A sentence about frames whose size is not that of the first."""
-    others = [size[::-1] if stream.turned else size for size in sorted(log.sizes - {(stream.height, stream.width)})]
+    sizes = {(width, height) if stream.turned else (height, width) for height, width in log.sizes}
+    others = sorted(sizes - {stream.size})
     if not others:
         return []
-    first, how = size_text(stream.size), "fitted into" if fits_frames(stream) else "stretched to"
+    first = size_text(stream.size)
     change = f"its size changes midway, from {first} to {some([size_text(size) for size in others], 3)}"
-    return [f"{change}; these frames are {how} {first}, in whose pixels all points are given"]
+    return [f"{change}; these frames are fitted into {first}, in whose pixels all points are given"]
 
 
 def damage(log: Log, stream: Stream, times: list[float], options: FramesOptions) -> list[str]:
     """Sentences about missing or damaged frames."""
-    if log.errors:
-        return [f"the file is damaged; {len(times)} frames are used (ffmpeg: {log.reason('')})"]
+    if log.reason():
+        return [f"the file is damaged; {len(times)} frames are used (FFmpeg: {log.reason()})"]
     if log.damaged:
         return [f"the file is damaged; {log.damaged} of its frames have decoding errors"]
     if len(times) == options.max_frames or len(times) < 2:

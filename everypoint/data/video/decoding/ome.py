@@ -1,14 +1,20 @@
 """Which page of an OME-TIFF shows which moment, by the elements TiffData of its OME-XML.
 
+tifffile's series would open the other files by the paths in the XML, and list as many planes as the XML declares.
+
 See https://docs.openmicroscopy.org/latest/ome-model/ome-tiff/specification.html
 """
 
 from __future__ import annotations
 
 import collections
+import contextlib
+import math
 from collections.abc import Iterator
 from typing import NamedTuple
 from xml.etree import ElementTree as ET
+
+from everypoint.data.video.units import seconds
 
 Plane = tuple[int, int]  # the channel, and the focal plane unless that counts as time
 
@@ -19,7 +25,7 @@ class Layout(NamedTuple):
     pages: dict[Plane, dict[int, int]]  # the numbers of the pages by their moment
     files: list[str]  # all that continue its first plane in time, itself included, in that order
     images: int  # that have pages in the file, such as several positions of the stage
-    fields: dict[str, str]  # the attributes of its element Pixels
+    times: dict[int, float]  # the seconds of its first plane by their moment, as far as they are noted
 
 
 class _Place(NamedTuple):
@@ -64,7 +70,17 @@ def layout_of(root: ET.Element, name: str, uuid: str, count: int, samples: int) 
     first = min(pages, default=None)
     in_time = sorted((place.moment, place.file or name) for place in places if place.plane == first)
     files = list(dict.fromkeys(file for _, file in in_time))
-    return Layout(dict(pages), files, len(images), pixels.attrib) if pages else None
+    return Layout(dict(pages), files, len(images), dict(_times(pixels, first))) if first else None
+
+
+def _times(pixels: ET.Element, plane: Plane) -> Iterator[tuple[int, float]]:
+    """The moments of a plane, each with its attribute DeltaT in seconds."""
+    for element in pixels.iterfind("{*}Plane[@DeltaT]"):
+        with contextlib.suppress(ValueError):
+            c, z, t = (int(element.get(f"The{axis}", 0)) for axis in "CZT")
+            time = float(element.attrib["DeltaT"]) * (seconds(element.get("DeltaTUnit", "s")) or math.nan)
+            if (c, z) == plane and int(pixels.attrib["SizeT"]) > 1 and math.isfinite(time):
+                yield t, time
 
 
 def _places(pixels: ET.Element, own: set[tuple[str | None, str]], count: int, samples: int) -> Iterator[_Place]:

@@ -1,233 +1,178 @@
-"""Run ffmpeg as a child process with limited time and memory, and read its messages.
-
-Unlike a binding, a process can be limited whatever a file does to its decoder.
-"""
+"""Send requests to :mod:`.libav` in a worker process, whose time and memory are limited whatever a file does to it."""
 
 from __future__ import annotations
 
+import collections
 import contextlib
-import datetime
-import functools
+import importlib.util
+import json
+import math
 import os
-import re
 import subprocess
 import sys
 import threading
 import time
+from collections.abc import Iterator
 from dataclasses import dataclass, field
-from typing import BinaryIO
-
-import imageio_ffmpeg
+from io import BufferedReader
+from pathlib import Path
+from typing import Any, NamedTuple, cast
 
 from everypoint.base.host import system
 from everypoint.data.video.paths import shown
 from everypoint.errors import MissingPackageError
 
-WEIGHING = 0.1  # s between two looks at the memory of a child, where the system does not limit it
+MEMORY_BYTES = 4 * 2**30
+MAX_LINE_BYTES = 1 << 20
+WATCH_SECONDS = 0.1  # between two looks at the time and the memory of a worker
+IDLE_SECONDS = 2.0  # for which a worker waits for another request, since starting one takes 50 ms
+_SERVE = "import sys; sys.path += sys.argv[1:]; import libav; libav.serve()"
+
+_idle: dict[int, list[_Worker]] = collections.defaultdict(list)  # by process, so that a fork starts its own
 
 
-def ffmpeg_path() -> str:
-    """Path of the ffmpeg program; raises :class:`MissingPackageError` if there is none."""
-    try:
-        return imageio_ffmpeg.get_ffmpeg_exe()
-    except RuntimeError as error:
-        raise MissingPackageError("ffmpeg is missing", str(error), "install imageio-ffmpeg") from error
+class Input(NamedTuple):
+    """What a worker opens."""
 
-
-def environment() -> dict[str, str]:
-    """Environment variables for ffmpeg, without those that make it write reports, colours or translated messages.
-
-    Few malloc arenas, because each reserves address space, which we limit.
-    """
-    keep = {name: value for name, value in os.environ.items() if not name.startswith(("FF", "AV_LOG"))}
-    return {**keep, "LC_ALL": "C", "AV_LOG_FORCE_NOCOLOR": "1", "MALLOC_ARENA_MAX": "2"}
-
-
-@functools.cache
-def available(kind: str) -> frozenset[str]:
-    """Names of the ``encoders`` or ``filters`` in this ffmpeg."""
-    done = subprocess.run(
-        [ffmpeg_path(), "-hide_banner", "-nostdin", f"-{kind}"],
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        env=environment(),
-        timeout=30,
-        check=False,
-    )
-    lines = (line.split() for line in done.stdout.decode("utf-8", "replace").splitlines())
-    return frozenset(cells[1] for cells in lines if len(cells) >= 2)
-
-
-class Child:
-    """An ffmpeg process that is stopped after ``seconds`` without :meth:`moved`, or at the end of the block.
-
-    A thread reads its messages. Set ``memory`` (bytes) for untrusted input; on Linux the process then cannot write
-    files either. ``read`` and ``write`` open pipes from and to it. ``side`` is a file descriptor that it can write to
-    as ``pipe:0``, in place of its standard input: on Windows it can inherit no others. Ctrl-C does not reach a
-    ``detached`` one, so that it can still finish its file.
-    """
-
-    def __init__(
-        self,
-        command: list[str],
-        seconds: float,
-        *,
-        memory: int | None = None,
-        read: bool = False,
-        write: bool = False,
-        side: int = subprocess.DEVNULL,
-        log: Log | None = None,
-        detached: bool = False,
-    ) -> None:
-        self.log = log or Log()
-        self.timed_out = False
-        self.process = subprocess.Popen(
-            command,
-            stdin=subprocess.PIPE if write else side,
-            stdout=subprocess.PIPE if read else subprocess.DEVNULL,
-            stderr=subprocess.PIPE,
-            bufsize=1 << 20,
-            env=environment(),
-            **(system.without_ctrl_c() if detached else {}),
-        )
-        self._watched = None if memory is None or system.confine(self.process.pid, memory) else memory
-        self._reader = threading.Thread(target=self.log.read, args=(self.process.stderr,), daemon=True)
-        self._reader.start()
-        self._seconds, self._ended = seconds, threading.Event()
-        self.moved()
-        threading.Thread(target=self._watch, daemon=True).start()
-
-    def moved(self) -> None:
-        """Note that a frame has come or gone, so the process is at work."""
-        self._deadline = time.monotonic() + self._seconds
-
-    def _watch(self) -> None:
-        while (left := self._deadline - time.monotonic()) > 0:
-            if self._ended.wait(min(left, WEIGHING) if self._watched else left):
-                return
-            if self._watched and system.memory_of(self.process.pid) > self._watched:
-                self.log.errors.insert(0, "it needs too much memory")
-                self.process.kill()
-                return
-        self.timed_out = True
-        self.process.kill()
-
-    def finish(self) -> int:
-        """Wait until the process ends and its messages are read; returns the exit status."""
-        status = self.process.wait()
-        self._reader.join()
-        self._ended.set()
-        return status
-
-    def __enter__(self) -> Child:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self._ended.set()
-        if self.process.poll() is None:
-            self.process.kill()
-        if sys.is_finalizing():  # the reading thread has been stopped, and closing its pipe would abort Python
-            return
-        for pipe in (self.process.stdin, self.process.stdout):
-            if pipe is not None:
-                with contextlib.suppress(OSError):  # buffered data that ffmpeg no longer reads
-                    pipe.close()
-        self.finish()
-        self.process.stderr.close()
-
-
-@dataclass
-class Listed:
-    """A stream as ffmpeg lists it."""
-
-    number: int  # in the file
-    kind: str  # Video, Audio, Data ...
-    text: str  # the rest of the line
-    turn: float = 0.0  # degrees by which it is shown rotated
+    url: str
+    demuxer: str
+    options: dict[str, str]
+    number: int | None = None  # of the video among the streams; None for the largest
 
 
 @dataclass
 class Log:
-    """What we extract from ffmpeg's messages, limited in size."""
+    """What a worker has noticed. It is complete after the last answer."""
 
-    streams: list[Listed] = field(default_factory=list)
-    duration: float | None = None  # seconds
-    start: float = 0.0  # its first time stamp, in seconds
-    created: float | None = None  # seconds since 1970
-    listing: bool = False  # the streams follow; what is above them is free text
-    alpha_mode: bool = False
-    woven: tuple[int, int, int] = (0, 0, 0)  # pictures with the top or bottom half earlier, and whole ones
-    errors: list[str] = field(default_factory=list)
-    skipping: bool = False  # the decoder has skipped a packet that is no frame, which ffmpeg will call an error
-    after_seek: bool = False  # in an open GOP, the decoder then cannot release the frames before its keyframe
+    errors: list[str] = field(default_factory=list)  # that have cost a packet, or have ended the request
+    messages: list[str] = field(default_factory=list)  # the errors that FFmpeg has logged, which are more specific
     damaged: int = 0  # frames that the decoder reports as corrupt
-    sizes: set[tuple[int, int]] = field(default_factory=set)  # (H, W) that frames had after a change of their format
+    restarts: int = 0  # times that the clock has jumped back
+    sizes: list[list[int]] = field(default_factory=list)  # (H, W) of the frames as stored
+    failure: str = ""  # why the worker has died
 
-    def read(self, pipe: BinaryIO) -> None:
-        """Read lines until the pipe ends."""
-        while line := pipe.readline(4096):
-            self._take(line.decode("utf-8", "replace").rstrip())
-
-    def _take(self, line: str) -> None:
-        listed = r"\[info\]   (?:  )?Stream #\d+:(\d+)\S*: (\w+): (.*)"  # indented more where streams form a group
-        if self.listing and (match := re.match(listed, line)):
-            if len(self.streams) < 64:
-                self.streams.append(Listed(int(match[1]), match[2], match[3]))
-        elif line.startswith("[info]   Duration: N/A"):
-            self.listing = True
-        elif match := re.match(r"\[info\]   Duration: (\d+):(\d\d):(\d\d(?:\.\d+)?)", line):
-            self.listing = True
-            self.duration = int(match[1]) * 3600 + int(match[2]) * 60 + float(match[3])
-            self.start = float(start[1]) if (start := re.search(r"start: (-?\d+\.\d+)", line)) else 0.0
-        elif match := re.match(r"\[info\] +creation_time *: (\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z)$", line):
-            with contextlib.suppress(ValueError):
-                self.created = self.created or datetime.datetime.fromisoformat(match[1]).timestamp()
-        elif re.match(r"\[info\] +(?i:alpha_mode) +: 1$", line):
-            self.alpha_mode = True
-        elif match := re.match(r"\[info\] +(?i:display ?matrix): rotation of (-?[\d.]+) degrees", line):
-            if self.streams:
-                self.streams[-1].turn = float(match[1])
-        else:
-            self._take_of_frames(line)
-
-    def _take_of_frames(self, line: str) -> None:
-        if match := re.search(r"\[info\] Multi frame detection: TFF: +(\d+) BFF: +(\d+) Progressive: +(\d+)", line):
-            self.woven = int(match[1]), int(match[2]), int(match[3])
-        elif match := re.search(r"(?:incoming frame - w: |video parameters changed to .*, )(\d+)(?: h: |x)(\d+)", line):
-            if len(self.sizes) < 64:
-                self.sizes.add((int(match[2]), int(match[1])))
-        elif "non monotonically increasing dts" in line and "image2pipe" in line:
-            pass  # about our numbers for decoded frames, which start again after such a change
-        elif "Header packet passed to frame decoder" in line:  # between chained Theora streams
-            self.skipping = True
-        elif self.skipping and "Error submitting packet" in line:
-            self.skipping = False
-        elif "corrupt decoded frame" in line:
-            self.damaged += 1
-        elif "[error]" in line or "[fatal]" in line:
-            text = re.split(r"\[(?:error|fatal)\] ", line)[-1].strip(" .")
-            harmless = text.startswith("At least one output file")  # normal in probe()
-            harmless |= self.after_seek and text.startswith(("mmco: unref short", "number of reference frames"))
-            if len(self.errors) < 100 and text and not harmless:
-                self.errors.append(text)
-
-    def reason(self, otherwise: str) -> str:
-        """The first error message, because later ones often follow from it; ``otherwise`` if there is none."""
-        if self.errors and self.errors[0].startswith("Unrecognized option"):  # no fault of the video
-            cure = "unset IMAGEIO_FFMPEG_EXE, or let it name ffmpeg 5.1 or newer"
-            raise MissingPackageError(f"{ffmpeg_path()} is too old", self.errors[0], cure)
-        return shown(self.errors[0]) if self.errors else otherwise
+    def reason(self, otherwise: str = "") -> str:
+        """The first error, because later ones often follow from it; ``otherwise`` if there is none."""
+        return shown(self.failure or next(iter(self.messages + self.errors), otherwise))
 
 
-@dataclass
-class InputLogs(Log):
-    """The messages of an ffmpeg that opens ``count`` files, with one log for each that it could open."""
+class _Worker:
+    """A process that is killed when it passes its ``deadline``, exceeds its ``memory`` in bytes, or stays idle."""
 
-    count: int = 0
-    inputs: list[Log] = field(default_factory=list)
+    def __init__(self, memory: int) -> None:
+        if (av := importlib.util.find_spec("av")) is None or av.origin is None:
+            raise MissingPackageError("videos cannot be read", "PyAV is missing", "pip install av")
+        # On Windows, the Python of a virtual environment only launches this one, which we could then not watch.
+        python = getattr(sys, "_base_executable", sys.executable)
+        folders = Path(av.origin).parents[1], Path(__file__).parent
+        self.process = subprocess.Popen(
+            [python, "-B", "-P", "-S", "-c", _SERVE, *map(os.path.abspath, folders)],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.DEVNULL,
+            cwd=os.path.dirname(os.path.abspath(python)),
+            env={**os.environ, "MALLOC_ARENA_MAX": "2"},  # each arena reserves address space, which is limited
+        )
+        self.input, self.output = cast(Any, self.process.stdin), cast(BufferedReader, self.process.stdout)
+        system.widen_pipe(self.output.fileno())
+        self.deadline, self.idle_since, self.failure = math.inf, math.inf, ""
+        watched = None if system.confine(self.process.pid, memory) else memory
+        threading.Thread(target=self._watch, args=(watched,), daemon=True).start()
 
-    def _take(self, line: str) -> None:
-        if len(self.inputs) < self.count and line.startswith(f"[info] Input #{len(self.inputs)}, "):
-            self.inputs.append(Log())
-        elif self.inputs:
-            self.inputs[-1]._take(line)
+    def _watch(self, memory: int | None) -> None:
+        while self.process.poll() is None:
+            if time.monotonic() > self.deadline:
+                self.kill("its decoder does not answer")
+            elif memory and system.memory_of(self.process.pid) > memory:
+                self.kill("it needs too much memory")
+            elif time.monotonic() > self.idle_since + IDLE_SECONDS:
+                with contextlib.suppress(ValueError):  # a request has just taken it
+                    _idle[os.getpid()].remove(self)
+                    self.close()
+            time.sleep(WATCH_SECONDS)
+
+    def kill(self, failure: str = "") -> None:
+        self.failure = self.failure or failure
+        self.process.kill()
+
+    def close(self) -> None:
+        self.kill()
+        if not sys.is_finalizing():  # a stopped thread may hold the lock of a pipe, and Python would abort
+            self.process.wait()
+            with contextlib.suppress(OSError):  # a request that nobody reads
+                self.input.close()
+            self.output.close()
+
+
+def _take_worker(memory: int) -> _Worker:
+    with contextlib.suppress(IndexError):
+        while memory == MEMORY_BYTES:
+            worker = _idle[os.getpid()].pop()
+            worker.idle_since = math.inf
+            if worker.process.poll() is None:
+                return worker
+            worker.close()
+    return _Worker(memory)
+
+
+class Request:
+    """Calls of methods of :class:`.libav.Source`, which begin at once. Iterate once to get the answers.
+
+    Each answer is a message with the bytes that follow it. The next answer may reuse these bytes.
+
+    Args:
+        source: what is opened.
+        calls: the arguments of each method, by its name.
+        seconds: the longest wait for an answer.
+        memory: bytes that the worker may use. On Linux it cannot write files either. Only workers with the usual limit
+            serve further requests.
+    """
+
+    def __init__(self, source: Input, calls: dict[str, Any], seconds: float, memory: int = MEMORY_BYTES) -> None:
+        self.log, self.worker = Log(), _take_worker(memory)
+        self._seconds, self._is_reusable = seconds, memory == MEMORY_BYTES
+        self._running = [self.worker]  # whoever removes it, by ending or by stopping, decides what becomes of it
+        with contextlib.suppress(OSError):  # it has died, which iterating reports
+            self.worker.input.write(json.dumps({"input": source._asdict(), "calls": calls}).encode() + b"\n")
+            self.worker.input.flush()
+
+    def __iter__(self) -> Iterator[tuple[dict[str, Any], bytearray]]:
+        worker, data, is_reused = self.worker, bytearray(), False
+        try:
+            while (message := self._next_message()) and not message.pop("end", False):
+                data = data if len(data) == message["bytes"] else bytearray(message["bytes"])
+                if worker.output.readinto(data) < len(data):
+                    message = None
+                    break
+                worker.deadline = math.inf
+                yield message, data
+            if message:
+                vars(self.log).update({name: message[name] for name in vars(self.log) if name in message})
+                is_reused = self._is_reusable and self._release()
+            elif self._release():
+                self.log.failure = worker.failure or "its decoder has crashed or was killed"
+        finally:
+            worker.deadline = math.inf
+            if is_reused:
+                worker.idle_since = time.monotonic()
+                _idle[os.getpid()].append(worker)
+            else:
+                worker.close()
+
+    def _next_message(self) -> dict[str, Any] | None:
+        self.worker.deadline = time.monotonic() + self._seconds
+        line = self.worker.output.readline(MAX_LINE_BYTES)
+        return json.loads(line) if self._running and line.endswith(b"\n") else None
+
+    def _release(self) -> bool:
+        """Whether the request was running until this call."""
+        try:
+            self._running.pop()
+        except IndexError:
+            return False
+        return True
+
+    def stop(self) -> None:
+        """End the request at once, and with it the iteration. Any thread may call this."""
+        if self._release():
+            self.worker.kill()

@@ -17,8 +17,8 @@ from everypoint.data.video.decoding.stills import Stills
 from everypoint.data.video.paths import shown
 from everypoint.errors import InputError
 
-# ffmpeg starts this much earlier (seconds) in containers that are searched by the time of decoding, not of showing
-_EARLIER = 3 / 23
+_REORDERING_SECONDS = 0.13  # by which a keyframe is usually decoded before it is shown
+_SEARCHED_AS_SHOWN = "mp4/mov", "matroska/webm"  # other containers are searched by the time of decoding
 LEAD = 2  # frames before it that deinterlacing a frame may look at
 _BACK = (0, 1, 4)  # keyframes before the right one to try, because some containers are searched roughly
 
@@ -33,7 +33,7 @@ def agrees(stream: Stream, index: FrameIndex) -> bool:
 
 def _seek_times(stream: Stream, index: FrameIndex, number: int, back: int) -> tuple[float, float] | None:
     """The argument ``seek`` of a :class:`FrameStream` that begins with a frame; None to decode from the start."""
-    early = _EARLIER if index.reordered and stream.container == "matroska/webm" else 0.0
+    early = _REORDERING_SECONDS if index.reordered and stream.container not in _SEARCHED_AS_SHOWN else 0.0
     return index.seek(number, back, early, LEAD if stream.fields else 0)
 
 
@@ -50,7 +50,7 @@ def decode_from(
         reader = FrameStream(stream, 0, frames.step, len(frames), size, seek)
         decoded = iter(reader)
         first = list(itertools.islice(decoded, 1))
-        if reader.timed_out or (first and reader.stamps[0] == index.stamps[frames.start]):
+        if first and reader.stamps[0] == index.stamps[frames.start]:
             return reader, itertools.chain(first, decoded)
         reader.stop()
         next(decoded, None)
@@ -91,9 +91,9 @@ class SeekableStills(Seekable):
 
 
 class SeekableVideo(Seekable):
-    """A video file. With an ``index`` ffmpeg jumps to the last keyframe; without one it decodes from the start.
+    """A video file. With an ``index`` FFmpeg jumps to the last keyframe; without one it decodes from the start.
 
-    Every jump is checked by the time of its first frame. Where ffmpeg lands too late, we jump further back, and decode
+    Every jump is checked by the time of its first frame. Where FFmpeg lands too late, we jump further back, and decode
     from the start if that does not help. For ``rough`` see :class:`FrameStream`.
     """
 
@@ -126,7 +126,7 @@ class SeekableVideo(Seekable):
                 if run.seek and run.stamps[-1] != self._stamp(at):
                     break
                 at += 1
-                if at == self._count:  # let ffmpeg finish
+                if at == self._count:  # let the request finish, so that its worker serves the next
                     frame = frame.copy()
                     next(decoded, None)
                 self._last = frame
@@ -154,7 +154,7 @@ class SeekableVideo(Seekable):
                 run.stop()
 
     def _open(self, at: int) -> FrameStream:
-        """Start ffmpeg at a frame in use."""
+        """Start a decoder at a frame in use."""
         if at == 0 and self._begun:
             begun, self._begun = self._begun, None
             return begun

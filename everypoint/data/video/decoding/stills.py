@@ -9,36 +9,33 @@ from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from pathlib import Path
 
-import cv2
 import numpy as np
 
 from everypoint.base.artifacts.folder import sha256_of
-from everypoint.base.host import system
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.cache import cached_per_file
 from everypoint.data.video.decoding import tiff
 from everypoint.data.video.decoding.images import (
     SAMPLES,
-    channels,
     decode_image,
     decode_raw,
     levels_of,
     straightened,
     to_rgb8,
+    turned,
 )
-from everypoint.data.video.decoding.pixels import check_pixels, size_text
-from everypoint.data.video.paths import bytes_of, depth_twins, shown, source_name
+from everypoint.data.video.decoding.pixels import size_text
+from everypoint.data.video.paths import TIFF_SUFFIXES, bytes_of, depth_twins, shown, source_name
 from everypoint.data.video.sizes import MAX_FRAMES, chosen_frames
 from everypoint.data.video.sources.archives.reading import open_pictures
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.series import suspected_series
 from everypoint.data.video.sources.tapvid import load_item
-from everypoint.data.video.timing.photos import NAMES, photos_in
+from everypoint.data.video.timing.photos import photos_in
 from everypoint.errors import InputError, some
 
 STILL_FPS = 25.0  # of all videos stored like this
 PICTURE_KINDS = ("hdf5", "parquet")  # of entries that a container stores like this
-LARGEST = 1 << 31  # bytes that OpenCV decodes from memory
 _file_hash = cached_per_file(256)(sha256_of)  # once for all ranges of a stack
 
 
@@ -66,7 +63,7 @@ class Stills(ABC):
 
 def is_stills(entry: Entry) -> bool:
     """Whether an entry is stored picture by picture."""
-    return entry.kind not in ("video", "tar") or entry.path.suffix.lower() in tiff.SUFFIXES
+    return entry.kind not in ("video", "tar") or entry.path.suffix.lower() in TIFF_SUFFIXES
 
 
 def open_stills(entry: Entry, options: FramesOptions) -> Stills:
@@ -121,9 +118,10 @@ class _Images(_Decoded):
         self.notes += photos.notes
         if depth := depth_twins(entry.path if entry.path.is_dir() else entry.path.parent):
             self.notes.append(f"grey images beside its frames are taken for depth, not tracked: {shown(some(depth))}")
-        if photos.timed_by != NAMES and (count := suspected_series([file.stem for file in files])):
-            cure = "if they are from several cameras or channels, put each into a folder of its own"
-            self.notes.append(f"the names of its images may form {count} series, but are read as one video; {cure}")
+        if entry.clock == "auto" and not photos.timed_by and (count := suspected_series([file.stem for file in files])):
+            why = f"their names may form {count} series, such as cameras or channels"
+            cure = "put each series into a folder of its own; if they are one video, set frames.clock to none"
+            raise InputError(f"the images of {entry.name} are ambiguous", why, cure)
 
     def _raw(self, index: int) -> np.ndarray:
         data, name = self._read(index), self._names[index]
@@ -149,8 +147,6 @@ class _Images(_Decoded):
 
 
 class _Pages(_Decoded):
-    """Decodes single pages. OpenCV reads the first page of a file in memory, so we let the file start with another."""
-
     def __init__(self, entry: Entry, options: FramesOptions) -> None:
         moments = tiff.moments_of(entry.files)
         super().__init__(entry, len(moments), options)
@@ -161,33 +157,15 @@ class _Pages(_Decoded):
         if entry.further:
             for number, (_, path, _) in enumerate(moments):
                 self.files.setdefault(path, number)
-        self._mapped = functools.lru_cache(2)(_mapped)
-        with open(entry.path, "rb") as file:
-            self._alpha = tiff.alpha_of(file)
+        self._stack = functools.lru_cache(2)(tiff.Stack)
 
     def _raw(self, index: int) -> np.ndarray:
-        return straightened(self._page(index), self._alpha)
-
-    def _page(self, index: int) -> np.ndarray:
-        (file, page), name = self._pages[index], self._names[index]
-        if (data := self._mapped(file)) is None:
-            check_pixels(name, *page.size)
-            if (path := system.for_c_library(file)) is None:
-                why = "on Windows a TIFF file of this size needs a path of ASCII characters"
-                raise InputError(f"{name} cannot be read", why, "rename or move the file")
-            _, images = cv2.imreadmulti(path, page.number, 1, flags=cv2.IMREAD_UNCHANGED)
-            return channels(images[0] if images else None, name)
-        place = len(page.link)  # 4, or 8 in files for 4 GB and more
-        data[place : 2 * place] = np.frombuffer(page.link, np.uint8)
-        return decode_raw(data, name, page.size)
+        file, page = self._pages[index]
+        image, orientation, alpha = self._stack(file).read(page.number, self._names[index])
+        return straightened(turned(image, orientation), alpha == tiff.PREMULTIPLIED)
 
     def source_hash(self) -> str:
         return files_hash(list(self.files) or [self._entry.path])
-
-
-def _mapped(path: Path) -> np.ndarray | None:
-    """The bytes of a file, whose changes stay in memory; None if it is too large for OpenCV."""
-    return np.memmap(path, np.uint8, "c") if path.stat().st_size < LARGEST else None
 
 
 def files_hash(paths: Sequence[Path]) -> str:

@@ -1,41 +1,40 @@
-"""TIFF files with many pages, as microscopes and ImageJ write them: each page is a frame."""
+"""TIFF files with many pages, as microscopes and ImageJ write them: each page is a frame. tifffile reads them."""
 
 from __future__ import annotations
 
 import contextlib
+import itertools
 import math
 import mmap
-import os
 import re
 import struct
-from collections.abc import Sequence
+import threading
+from collections.abc import Iterator, Sequence
 from pathlib import Path, PureWindowsPath
-from typing import BinaryIO, NamedTuple
+from typing import Any, BinaryIO, NamedTuple
 from xml.etree import ElementTree as ET
 
-from everypoint.data.video.cache import cached_per_file
+import numpy as np
+
+from everypoint.data.video.cache import cached_per_file, stamp_of
 from everypoint.data.video.decoding import ome
-from everypoint.data.video.paths import bytes_of, shown
+from everypoint.data.video.decoding.pixels import MAX_PIXELS, check_pixels
+from everypoint.data.video.paths import TIFF_SUFFIXES, UNREADABLE, bytes_of, shown
 from everypoint.errors import InputError
 
-SUFFIXES = frozenset({".tif", ".tiff"})
-MOST = 200_000  # pages; a damaged file may have a ring of them
-_WIDTH, _HEIGHT, _KIND, _DESCRIPTION, _SAMPLES = 256, 257, 254, 270, 277  # tags
-_RESOLUTIONS = 282, 283  # pixels per unit across and down
-_UNIT, _UNITS = 296, {2: "in", 3: "cm"}  # the tag of that unit, and its values
-_EXTRA_SAMPLES = 338  # the tag that tells the kind of alpha
-PREMULTIPLIED, STRAIGHT = 1, 2  # its values
-_SHORT = 3  # type of 16-bit values; the others that we need have 32 bits
-_TEXT, _FRACTION = 2, 5  # types
-DESCRIBED = 1 << 18  # bytes of a description that are read; OME-XML may go on with megabytes about single pages
-MAX_XML_BYTES = 1 << 28  # of all of it
+MAX_PAGES = 200_000  # a damaged file may have a ring of them
+MAX_XML_BYTES = 1 << 28
+PREMULTIPLIED, STRAIGHT = 1, 2  # kinds of alpha
+_UNITS = {2: "in", 3: "cm"}  # of the resolution
+_WHITE_IS_ZERO, _BLACK_IS_ZERO, _RGB, _PALETTE, _YCBCR = 0, 1, 2, 3, 6  # photometric interpretations
+_JPEG = 6, 7  # compressions whose decoder converts YCbCr
+_DAMAGED = ValueError, LookupError, TypeError, ArithmeticError, RuntimeError, MemoryError, struct.error
 
 
 class Page(NamedTuple):
     """One page."""
 
     number: int  # among all pages of the file
-    link: bytes  # the bytes that lead to it from the start of the file
     size: tuple[int, int]  # (H, W)
 
 
@@ -46,32 +45,105 @@ class Header(NamedTuple):
     ome: bool = False
     pixel_size: tuple[float, float] = (0.0, 0.0)  # width and height by the tags of resolution; 0 without them
     unit: str = ""  # of these tags
+    samples: int = 1  # per pixel
 
 
-class _Layout(NamedTuple):
-    """How numbers are stored: as in TIFF, or in its variant for files of 4 GB and more."""
+class Stack:
+    """Decodes the pages of a file. Threads may share it, and so may forks, since its position is in their memory."""
 
-    order: str
-    offset: str  # format of positions in the file
-    entries: str  # format of the number of entries in a directory
-    entry: int  # bytes per entry
-    value: int  # where its value begins
+    def __init__(self, path: Path) -> None:
+        self._lock = threading.Lock()
+        with open(path, "rb") as file:
+            self._file = _tiff_file(mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ))
+
+    def read(self, number: int, name: str) -> tuple[np.ndarray, int, int]:
+        """A page as uint8 or uint16 [H, W, 1, 3 or 4], with its orientation and its kind of alpha."""
+        try:
+            with self._lock:
+                page = self._file.pages[number]
+                check_pixels(name, page.imagelength, page.imagewidth)
+                if page.size > 4 * MAX_PIXELS:
+                    raise ValueError(f"it has {page.size} samples")
+                samples = np.moveaxis(page.asarray(squeeze=False, maxworkers=1)[:, 0], 0, 2)
+                image = _as_shown(samples.reshape(page.imagelength, page.imagewidth, -1), page, name)
+                orientation = int(page.tags.valueof("Orientation", 1))
+        except _DAMAGED as error:
+            raise InputError(f"{name} cannot be decoded", shown(str(error)), UNREADABLE) from error
+        return image, orientation if orientation in range(1, 9) else 1, next(iter(page.extrasamples), 0)
+
+
+def _as_shown(samples: np.ndarray, page: Any, name: str) -> np.ndarray:
+    """Grey, RGB or RGBA values that use the range of their type, from the stored ``samples`` [H, W, C]."""
+    kind, bits = page.photometric, page.bitspersample
+    if samples.dtype not in (bool, np.uint8, np.uint16):
+        raise InputError(f"{name} cannot be used", f"its pixels are {samples.dtype}", "save it with 8 or 16 bits")
+    if kind == _PALETTE and bits <= 8:
+        palette = page.colormap.T
+        return (palette >> 8 if palette.max() > 255 else palette).astype(np.uint8)[samples[..., 0].astype(np.uint8)]
+    image = samples << (16 - bits) if bits > 8 else samples.astype(np.uint8) * (255 // (2**bits - 1))
+    if kind in (_WHITE_IS_ZERO, _BLACK_IS_ZERO, _PALETTE):
+        return ~image[..., :1] if kind == _WHITE_IS_ZERO and bits <= 8 else image[..., :1]
+    if kind == _RGB or (kind == _YCBCR and page.compression in _JPEG):
+        return image[..., :4]
+    raise InputError(f"{name} cannot be used", "its colours are not grey or RGB", "save it as grey, RGB or RGBA")
+
+
+def _tiff_file(source: Any) -> Any:
+    import tifffile  # only planning with TIFF files pays for the import
+
+    # For these vendors, tifffile would read all pages at once.
+    return tifffile.TiffFile(source, is_lsm=False, is_ndpi=False, is_scanimage=False)
+
+
+@contextlib.contextmanager
+def _pages_in(path: Path) -> Iterator[Any]:
+    """The pages as tifffile lists them. Raises :class:`InputError` if the block finds it damaged."""
+    try:
+        with open(path, "rb") as file, _tiff_file(file) as opened:
+            yield opened.pages
+    except _DAMAGED as error:
+        raise InputError(f"{shown(path.name)} is not a readable TIFF", "it is damaged or incomplete") from error
 
 
 def is_stack(path: Path) -> bool:
     """Whether a file is a TIFF with more than one page of the same size."""
-    if path.suffix.lower() not in SUFFIXES:
-        return False
-    try:
-        return len(_pages(path, most=2)[0]) > 1
-    except (InputError, OSError):
-        return False
+    with contextlib.suppress(InputError, OSError):
+        if path.suffix.lower() in TIFF_SUFFIXES:
+            with _pages_in(path) as pages:
+                return len(list(itertools.islice(_full_pages(pages), 2))) == 2
+    return False
+
+
+def _full_pages(pages: Any) -> Iterator[Page]:
+    """The pages that are no previews, and have the size of the first of them."""
+    size, seen = None, set()
+    with contextlib.suppress(*_DAMAGED):  # the end of the file is missing
+        for number, page in enumerate(itertools.islice(pages, MAX_PAGES)):
+            if page.offset in seen:
+                return
+            seen.add(page.offset)
+            own = page.imagelength, page.imagewidth
+            if not page.is_reduced and (size := size or own) == own:
+                yield Page(number, own)
+
+
+@cached_per_file(16)
+def _all_pages(path: Path) -> list[Page]:
+    with _pages_in(path) as pages:
+        size = pages.first.imagelength, pages.first.imagewidth
+        with contextlib.suppress(IndexError):
+            pages[MAX_PAGES]  # unlike len, this ends in a ring of pages
+            raise InputError(f"{shown(path.name)} is refused", f"it is damaged, or has more than {MAX_PAGES} pages")
+        with contextlib.suppress(*_DAMAGED):
+            if pages.parent.is_uniform and pages[-1].shape == pages.first.shape:  # parsing all takes 0.1 ms per page
+                return [Page(number, size) for number in range(len(pages))]
+        return list(_full_pages(pages)) or [Page(0, size)]
 
 
 def pages_of(path: Path) -> list[Page]:
     """The pages that follow each other in time, of the first channel and plane. Previews of another size are left out.
 
-    Raises :class:`InputError` if the file is damaged, or has more images than pages.
+    Raises :class:`InputError` if the file is damaged, or if it is unknown which of its pages are channels.
     """
     return [page for _, _, page in moments_of([path])]
 
@@ -85,7 +157,7 @@ def moments_of(paths: Sequence[Path]) -> list[tuple[int, Path, Page]]:
         found = sorted(
             (moment, path, pages[number])
             for path, layout in zip(paths, known, strict=True)
-            for pages in [{page.number: page for page in _all_pages(path)[0]}]
+            for pages in [{page.number: page for page in _all_pages(path)}]
             for moment, number in layout.pages.get(plane, {}).items()
             if number in pages
         )
@@ -97,197 +169,145 @@ def moments_of(paths: Sequence[Path]) -> list[tuple[int, Path, Page]]:
     return [(moment, path, page) for moment, (path, page) in enumerate(pages_in_turn)]
 
 
+def times_of(paths: Sequence[Path]) -> list[float] | None:
+    """The seconds of the frames in these files by the times of their planes in OME-XML; None unless all have one.
+
+    The files are stacks, or the single images of one series.
+    """
+    layout = _ome_layout(paths[0])
+    if not layout or not layout.times or not {path.name for path in paths} <= {*layout.files, paths[0].name}:
+        return None
+    first = min(layout.pages[min(layout.pages)])
+    if is_stack(paths[0]):
+        moments = [first + moment for moment, _, _ in moments_of(paths)]
+    else:
+        places = {name: moment for moment, name in zip(sorted(layout.times), layout.files, strict=False)}
+        moments = [places.get(path.name, -1) for path in paths]
+    times = [layout.times[moment] for moment in moments if moment in layout.times]
+    return [round(time - times[0], 9) for time in times] if len(times) == len(moments) and len(set(times)) > 1 else None
+
+
 def _in_plain_order(path: Path) -> list[Page]:
-    """The first page of each moment, if all moments have the number of pages that the header gives."""
-    pages, every = _all_pages(path)
-    return pages[::every] if len(pages) % every == 0 else pages
+    """The first page of each moment, by the numbers of channels and planes in the header."""
+    pages, header, name = _all_pages(path), header_of(path), shown(path.name)
+    every, images = _pages_per_moment(header), _numbers(header).get("images", 1)
+    if not header.fields and (other := _metadata_path(path)) != path:
+        why = f"its channels are described in {shown(other.name)}, which is missing or unreadable"
+        raise InputError(f"{name} cannot be read", why, "put that file beside it, and keep the original names")
+    if len(pages) == 1 and images > 1:  # as ImageJ writes files from 4 GB on
+        why = f"ImageJ has stored {images} images in it as one page"
+        raise InputError(f"{name} cannot be read", why, "save it in ImageJ as an image sequence or as AVI")
+    if len(pages) % every:
+        why = f"its {len(pages)} pages are no multiple of the {every} channels and planes in its header"
+        cure = "if it is part of a split series, give it its original name; or save one channel alone"
+        raise InputError(f"{name} cannot be read", why, cure)
+    return pages[::every]
+
+
+def _pages_per_moment(header: Header) -> int:
+    """All channels of one plane come first, then those of the other planes."""
+    numbers = _numbers(header)
+    if not header.ome:
+        planes = numbers.get("slices", 1) if numbers.get("frames", 1) > 1 else 1  # without frames, planes are moments
+        return max(1, numbers.get("channels", 1) * planes)
+    if numbers.get("SizeT", 1) * numbers.get("SizeZ", 1) == 1:  # tifffile calls an unnamed axis channels
+        return 1
+    inner = header.fields.get("DimensionOrder", "").partition("T" if numbers.get("SizeT", 1) > 1 else "Z")[0]
+    pages = {"C": numbers.get("SizeC", 1) // header.samples, "Z": numbers.get("SizeZ", 1)}  # RGB is one page
+    return math.prod(max(1, pages.get(axis, 1)) for axis in inner)
+
+
+def _numbers(header: Header) -> dict[str, int]:
+    return {name: int(value) for name, value in header.fields.items() if re.fullmatch("[0-9]{1,9}", value)}
 
 
 def differs_from_plain_order(path: Path) -> bool:
     """Whether the OME-XML of a file chooses other pages than its sizes alone would."""
-    return _ome_layout(path) is not None and pages_of(path) != _in_plain_order(path)
+    pages, every = _all_pages(path), _pages_per_moment(header_of(path))
+    return _ome_layout(path) is not None and pages_of(path) != pages[:: 1 if len(pages) % every else every]
+
+
+def interleaves_ome(path: Path) -> bool:
+    """Whether this is an OME-TIFF with several pages per moment."""
+    return path.suffix.lower() in TIFF_SUFFIXES and (header := header_of(path)).ome and _pages_per_moment(header) > 1
 
 
 def files_of_series(path: Path) -> list[str]:
     """The names of the files over which an OME-TIFF is split in time; at most one for any other file."""
     with contextlib.suppress(InputError, OSError):
         if layout := _ome_layout(path):
-            return [name for name in map(_file_name, layout.files) if os.path.isfile(path.parent / name)]
+            return [name for name in map(_file_name, layout.files) if (path.parent / name).is_file()]
     return []
 
 
 def notes_of(path: Path) -> list[str]:
-    """A warning if a file has several images, lacks the file that describes it, or has other pages than declared."""
-    layout, (pages, every) = _ome_layout(path), _all_pages(path)
-    if layout is None and (root := _ome_xml(path)) is not None and (name := _file_name(ome.metadata_file(root))):
-        cause = f"its channels are described in {shown(name)}, which is missing or unreadable"
-        return [f"{cause}, so all its pages count as frames; if it has several channels, put that file beside it"]
-    if layout is None and len(pages) % every:
-        cure = "if it is part of a split series, give it its original name, or save one channel alone"
-        return [f"its header has {every} channels and planes, but all its {len(pages)} pages count as frames; {cure}"]
+    """A warning if a file has several images."""
+    layout = _ome_layout(path)
     note = "images, such as positions of the stage, and only the first is tracked; save each in a file of its own"
     return [f"it has {layout.images} {note}"] if layout and layout.images > 1 else []
 
 
-def series_header_of(path: Path) -> Header:
-    """The header of a file, with the fields from the file that describes its series if it has none itself."""
-    header = header_of(path)
-    with contextlib.suppress(InputError):
-        if header.ome and not header.fields and (layout := _ome_layout(path)):
-            return header._replace(fields=layout.fields)
-    return header
+def header_of(path: Path) -> Header:
+    """The header of a file or of its series; an empty one if it cannot be read, which decoding explains."""
+    with contextlib.suppress(InputError, OSError):
+        with _pages_in(path) as pages:
+            page = pages.first
+            fractions = (page.tags.valueof(tag, (0, 1)) for tag in ("XResolution", "YResolution"))
+            width, height = (units / pixels if pixels else 0.0 for pixels, units in fractions)
+            unit, samples = _UNITS.get(page.tags.valueof("ResolutionUnit"), ""), max(1, page.samplesperpixel)
+        if page.description.startswith("<"):
+            root = _series_xml(path)
+            pixels = None if root is None else root.find(".//{*}Pixels")
+            return Header({} if pixels is None else pixels.attrib, ome=True, samples=samples)
+        lines = page.description.splitlines() if page.description.startswith("ImageJ=") else []
+        return Header(dict(line.partition("=")[::2] for line in lines), False, (width, height), unit)
+    return Header({})
+
+
+def alpha_of(file: BinaryIO) -> int:
+    """``PREMULTIPLIED`` or ``STRAIGHT`` if the first page declares its alpha; otherwise another number."""
+    with contextlib.suppress(*_DAMAGED):
+        return int(_tiff_file(file).pages.first.extrasamples[0])
+    return 0
+
+
+def _ome_layout(path: Path) -> ome.Layout | None:
+    """Which page shows which moment; None if the file has no OME-XML that tells that."""
+    return _cached_layout(path, *stamp_of(_metadata_path(path)))
 
 
 @cached_per_file(256)
-def _ome_layout(path: Path) -> ome.Layout | None:
-    """Which page shows which moment; None if the file has no OME-XML that tells that."""
-    if (root := _ome_xml(path)) is None:
+def _cached_layout(path: Path, *_metadata_stamp: int) -> ome.Layout | None:
+    if (own := _ome_xml(path)) is None or (root := _series_xml(path)) is None:
         return None
-    uuid = root.get("UUID", "?")
-    name = _file_name(ome.metadata_file(root))
-    if name and (not (path.parent / name).is_file() or (root := _ome_xml(path.parent / name)) is None):
-        return None
-    pages, _ = _all_pages(path)
-    with open(path, "rb") as file:
-        samples = _directory(file, *_start(file))[0].get(_SAMPLES, 1)
-    layout = ome.layout_of(root, path.name, uuid, pages[-1].number + 1, samples)
+    pages = _all_pages(path)
+    layout = ome.layout_of(root, path.name, own.get("UUID", "?"), pages[-1].number + 1, header_of(path).samples)
     if layout and layout.images == len(layout.files) == 1 and sum(map(len, layout.pages.values())) < len(pages):
         return None  # the recording went on after its XML was written
     return layout
 
 
+@cached_per_file(256)
+def _metadata_path(path: Path) -> Path:
+    """The file whose OME-XML describes this one: itself, or the one that it names."""
+    root = _ome_xml(path)
+    return path.parent / ((root is not None and _file_name(ome.metadata_file(root))) or path.name)
+
+
+def _series_xml(path: Path) -> ET.Element | None:
+    return _ome_xml(described) if (described := _metadata_path(path)).is_file() else None
+
+
+@cached_per_file(2)
 def _ome_xml(path: Path) -> ET.Element | None:
     """The OME-XML in the first page of a TIFF, or in a companion file."""
-    if path.suffix.lower() not in SUFFIXES:
+    if path.suffix.lower() not in TIFF_SUFFIXES:
         return ome.parsed(bytes_of(path, MAX_XML_BYTES))
-    if not header_of(path).ome:
-        return None
-    with open(path, "rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as data:
-        start = _directory(file, *_start(file))[0][_DESCRIPTION]
-        return ome.parsed(data[start : max(start, data.find(b"\0", start, start + MAX_XML_BYTES))])
+    with _pages_in(path) as pages:
+        text = pages.first.description
+    return ome.parsed(text[:MAX_XML_BYTES].encode()) if text.startswith("<") else None
 
 
 def _file_name(written: str) -> str:
     """The name in a path of any system. The files of a series are only searched in its own folder."""
     return PureWindowsPath(written).name
-
-
-@cached_per_file(16)
-def _all_pages(path: Path) -> tuple[list[Page], int]:
-    return _pages(path, MOST)
-
-
-def interleaves_ome(path: Path) -> bool:
-    """Whether this is an OME-TIFF with several pages per moment."""
-    try:
-        return path.suffix.lower() in SUFFIXES and header_of(path).ome and _pages(path, most=1)[1] > 1
-    except (InputError, OSError):
-        return False
-
-
-def header_of(path: Path) -> Header:
-    """The header of a file; an empty one if it cannot be read, which decoding explains."""
-    try:
-        with open(path, "rb") as file:
-            layout, at = _start(file)
-            return _header(file, layout, _directory(file, layout, at)[0])
-    except (struct.error, OSError, OverflowError, ValueError, MemoryError):
-        return Header({})
-
-
-def alpha_of(file: BinaryIO) -> int:
-    """``PREMULTIPLIED`` or ``STRAIGHT`` if the first page declares its alpha; otherwise another number."""
-    try:
-        return _directory(file, *_start(file))[0].get(_EXTRA_SAMPLES, 0)
-    except (struct.error, OSError, OverflowError, ValueError, MemoryError):
-        return 0
-
-
-def _pages(path: Path, most: int) -> tuple[list[Page], int]:
-    """At most so many pages, and how many there are for each moment."""
-    pages: list[Page] = []
-    every = 1
-    try:
-        with open(path, "rb") as file:
-            layout, at = _start(file)
-            seen: set[int] = set()
-            while at and at not in seen and len(pages) < most:
-                seen.add(at)
-                tags, following = _directory(file, layout, at)
-                size = tags.get(_HEIGHT, 0), tags.get(_WIDTH, 0)
-                if not pages:
-                    every = _every(path, _header(file, layout, tags), tags.get(_SAMPLES, 1), following)
-                if not tags.get(_KIND, 0) & 1 and size == (pages[0].size if pages else size):
-                    pages.append(Page(len(seen) - 1, struct.pack(layout.order + layout.offset, at), size))
-                at = following
-    except struct.error as error:
-        if not pages:
-            raise InputError(f"{shown(path.name)} is not a readable TIFF", "it is damaged or incomplete") from error
-    return pages, every
-
-
-def _start(file: BinaryIO) -> tuple[_Layout, int]:
-    """The layout, and where the first directory is."""
-    head = file.read(16)
-    order = "<" if head[:2] == b"II" else ">"
-    if head[2:4] in (b"+\0", b"\0+"):
-        return _Layout(order, "Q", "Q", 20, 12), struct.unpack_from(order + "Q", head, 8)[0]
-    return _Layout(order, "I", "H", 12, 8), struct.unpack_from(order + "I", head, 4)[0]
-
-
-def _directory(file: BinaryIO, layout: _Layout, at: int) -> tuple[dict[int, int], int]:
-    """Its tags, and the position of the next directory (0 for none).
-
-    A tag has its number, or the position of its text or fraction. Of repeated tags the first counts.
-    """
-    order, offset, number, entry, value = layout
-    file.seek(at)
-    (entries,) = struct.unpack(order + number, file.read(struct.calcsize(order + number)))
-    data = file.read(entries * entry + struct.calcsize(order + offset))
-    tags: dict[int, int] = {}
-    for place in range(0, entries * entry, entry):
-        tag, kind = struct.unpack_from(order + "HH", data, place)
-        stored = "H" if kind == _SHORT else offset if kind == _TEXT else "I"
-        inline = kind == _FRACTION and offset == "Q"  # its 8 bytes fit into the entry
-        position = at + struct.calcsize(order + number) + place + value
-        tags.setdefault(tag, position if inline else struct.unpack_from(order + stored, data, place + value)[0])
-    return tags, struct.unpack_from(order + offset, data, entries * entry)[0]
-
-
-def _header(file: BinaryIO, layout: _Layout, tags: dict[int, int]) -> Header:
-    def read(tag: int, count: int) -> bytes:
-        if not 0 < tags.get(tag, 0) < os.fstat(file.fileno()).st_size:
-            return b""
-        file.seek(tags[tag])
-        return file.read(count)
-
-    fractions = (struct.unpack(layout.order + "II", read(tag, 8).ljust(8, b"\0")) for tag in _RESOLUTIONS)
-    width, height = (units / pixels if pixels else 0.0 for pixels, units in fractions)
-    text, unit = read(_DESCRIPTION, 8), _UNITS.get(tags.get(_UNIT, 0), "")
-    if not text.startswith((b"ImageJ=", b"<")):
-        return Header({}, False, (width, height), unit)
-    data = read(_DESCRIPTION, DESCRIBED).partition(b"\0")[0]
-    if text.startswith(b"<"):
-        pixels = re.search(r"<(?:\w+:)?Pixels\s([^<>]{0,4000})>", data.decode("utf-8", "replace"))
-        return Header(dict(re.findall(r"""(\w{1,40})=["']([^"']*)["']""", pixels[1])) if pixels else {}, ome=True)
-    lines = data.replace("\u00b5".encode(), b"u").decode("latin-1").splitlines()
-    return Header(dict(line.partition("=")[::2] for line in lines), False, (width, height), unit)
-
-
-def _every(path: Path, header: Header, samples: int, following: int) -> int:
-    """The number of pages per time point: all channels of one plane come first, then those of the other planes.
-
-    Files that name only the first of their images, as ImageJ writes them from 4 GB on, are refused.
-    """
-    numbers = {name: int(value) for name, value in header.fields.items() if re.fullmatch("[0-9]{1,9}", value)}
-    if header.ome:
-        if numbers.get("SizeT", 1) * numbers.get("SizeZ", 1) == 1:  # tifffile calls an unnamed axis channels
-            return 1
-        inner = header.fields.get("DimensionOrder", "").partition("T" if numbers.get("SizeT", 1) > 1 else "Z")[0]
-        pages = {"C": numbers.get("SizeC", 1) // max(1, samples), "Z": numbers.get("SizeZ", 1)}  # RGB is one page
-        return max(1, math.prod(max(1, pages.get(axis, 1)) for axis in inner))
-    if not following and (images := numbers.get("images", 1)) > 1:
-        why = f"ImageJ has stored {images} images in it as one page"
-        raise InputError(f"{shown(path.name)} cannot be read", why, "save it in ImageJ as an image sequence or as AVI")
-    planes = numbers.get("slices", 1) if numbers.get("frames", 1) > 1 else 1  # without frames, the planes are moments
-    return max(1, numbers.get("channels", 1) * planes)

@@ -8,7 +8,7 @@ from pathlib import Path
 import numpy as np
 
 from everypoint.data.video.decoding import tiff
-from everypoint.data.video.paths import image_files, is_image_name, names_in, places_of
+from everypoint.data.video.paths import TIFF_SUFFIXES, image_files, is_image_name, names_in, places_of
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.timing.exif import exif_clock
 from everypoint.data.video.timing.photos import in_time
@@ -24,7 +24,7 @@ def order_mark(entry: Entry) -> str:
             files = [] if _is_plainly_counted(entry.path) else image_files(entry.path)
             is_misread = in_time(files, entry.clock).files != files
         else:
-            is_stack = entry.kind == "video" and entry.path.suffix.lower() in tiff.SUFFIXES
+            is_stack = entry.kind == "video" and entry.path.suffix.lower() in TIFF_SUFFIXES
             is_misread = is_stack and tiff.differs_from_plain_order(entry.path)
     except (InputError, OSError):  # its job explains that
         return ""

@@ -14,6 +14,7 @@ from everypoint.base.host import system
 from everypoint.data.video.decoding.tiff import is_stack
 from everypoint.data.video.paths import (
     IMAGE_SUFFIXES,
+    TIFF_SUFFIXES,
     VIDEO_SUFFIXES,
     depth_twins,
     image_files,
@@ -98,7 +99,7 @@ class Search:
         broken = sorted(name for name, item in items.items() if is_broken(item))
         found.skip("they are links that lead nowhere", *("/".join((*above, name)) for name in broken))
         items = {name: items[name] for name in items.keys() - broken}
-        images = sorted(filter(is_image_name, items))
+        images = sorted(name for name in items if is_image_name(name) or Path(name).suffix.lower() in TIFF_SUFFIXES)
         stacks = any(is_stack(folder / name) for name in images[:SOME] if items[name].is_file())  # not thousands
         if above and not stacks:
             items = {name: item for name, item in items.items() if _BESIDE.search(name) or not is_image_name(name)}

@@ -13,15 +13,16 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from everypoint.data.video.decoding import tiff
-from everypoint.data.video.paths import VIDEO_SUFFIXES, in_order, names_in, shown
+from everypoint.data.video.paths import TIFF_SUFFIXES, VIDEO_SUFFIXES, in_order, names_in, shown
 from everypoint.data.video.timing.name_clocks import clock_in
 from everypoint.errors import InputError, some
 
 MAX_FILES = 10_000  # of one recording
-FULL_BYTES = range(3_400_000_000, 1 << 32)  # of a file that a camera has ended at the limit of FAT32
+FULL_BYTES = 3_400_000_000  # from which a camera may have ended a file: near 4 GB on FAT32, and later on exFAT
 RECORDINGS_SHOWN = 3
 _CHAPTERS = (
     re.compile(r"(?P<camera>G[HX])(?P<chapter>\d\d)(?P<take>\d{4})", re.IGNORECASE),  # GoPro from HERO6 on
+    re.compile(r"(?P<camera>G[HX])(?P<take>[A-Z]{2})(?P<chapter>\d{4})", re.IGNORECASE),  # its looping videos
     re.compile(r"(?P<camera>G)(?:OPR|P(?P<chapter>\d\d))(?P<take>\d{4})", re.IGNORECASE),  # earlier ones
     re.compile(r"(?P<camera>DJI)_(?P<take>\d{4})_(?P<chapter>\d{3})", re.IGNORECASE),  # Osmo Action
 )
@@ -51,7 +52,7 @@ def recording_files(items: Sequence[str | os.PathLike[str]]) -> list[Path]:
     counts = collections.Counter(map(os.path.abspath, files))
     if repeated := [path for path, count in counts.items() if count > 1]:
         raise InputError(f"{shown(repeated[0])} is twice in one recording", cure="name each file once")
-    if len({file.suffix.lower() in tiff.SUFFIXES for file in files}) > 1:
+    if len({file.suffix.lower() in TIFF_SUFFIXES for file in files}) > 1:
         raise InputError(f"{shown(files[0])} cannot be joined with the other files", "only some of them are TIFF files")
     if len({re.sub("[0-9]+", "", str(file)) for file in files}) == 1 or all(map(chapter_of, files)):
         pairs = zip(files, in_sequence(files), strict=True)
@@ -74,7 +75,7 @@ def _files_of(item: str) -> list[Path]:
 
 
 def _is_joinable(path: str) -> bool:
-    return os.path.splitext(path)[1].lower() in VIDEO_SUFFIXES | tiff.SUFFIXES
+    return os.path.splitext(path)[1].lower() in VIDEO_SUFFIXES | TIFF_SUFFIXES
 
 
 def in_sequence(files: Sequence[Path]) -> list[Path]:
@@ -93,7 +94,7 @@ def advise_joining(videos: Iterable[Path]) -> None:
     siblings = functools.cache(_recordings_in)
     recordings: dict[tuple[Path, ...], None] = {}
     for path in dict.fromkeys(videos):
-        if path.suffix.lower() in tiff.SUFFIXES:
+        if path.suffix.lower() in TIFF_SUFFIXES:
             files = tuple(path.with_name(name) for name in tiff.files_of_series(path))
         else:
             files = siblings(path.parent).get(path, ()) if chapter_of(path) or _DRONE.fullmatch(path.stem) else ()
@@ -122,6 +123,6 @@ def _recordings_in(folder: Path) -> dict[Path, tuple[Path, ...]]:
         elif (match := _DRONE.fullmatch(file.stem)) and file.is_file():
             group = continued.get((int(match[1]), match[2]), file.name)
             groups[group].append(file)
-            if file.stat().st_size in FULL_BYTES:
+            if file.stat().st_size >= FULL_BYTES:
                 continued[int(match[1]) + 1, match[2]] = group
     return {file: files for files in (tuple(in_sequence(group)) for group in groups.values()) for file in files}

@@ -37,7 +37,8 @@ def exif_clock(files: Sequence[Path]) -> Clock | Path | None:
     whole = [capture.local_seconds - in_utc * (capture.zone_seconds or 0) for capture in known]
     fractions, first = [float(f"0.{capture.fraction}0") for capture in known], min(whole, default=0)
     digits = max(len(capture.fraction.rstrip("0")) for capture in known) if len(set(fractions)) > 1 else 0
-    return Clock([second - first + fraction for second, fraction in zip(whole, fractions, strict=True)], 10.0**-digits)
+    seconds = [second - first + fraction for second, fraction in zip(whole, fractions, strict=True)]
+    return Clock(seconds, 10.0**-digits, origin=None if in_utc else first)
 
 
 @cached_per_file(CACHED_FILES)
@@ -46,8 +47,8 @@ def _capture_of(path: Path) -> Capture | None:
         tags = exif_tags(path)
         year, month, day, hour, minute, second = map(int, re.findall("[0-9]{1,4}", tags[TAKEN])[:6])
         taken = datetime.datetime(year, month, day, hour, minute, second, tzinfo=datetime.UTC)
-        fraction = re.match(" *([0-9]{1,9})", str(tags.get(FRACTION, "")))
+        fraction = re.match(" *[0-9]{1,9}", str(tags.get(FRACTION, "")))  # a GoPro writes leading zeros as blanks
         zone = re.match(r"([-+])(\d\d):(\d\d)", str(tags.get(ZONE, "")))
         ahead = int(f"{zone[1]}1") * (3600 * int(zone[2]) + 60 * int(zone[3])) if zone else None
-        return Capture(round(taken.timestamp()), fraction[1] if fraction else "", ahead)
+        return Capture(round(taken.timestamp()), fraction[0].replace(" ", "0") if fraction else "", ahead)
     return None

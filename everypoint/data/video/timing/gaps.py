@@ -8,52 +8,61 @@ from typing import NamedTuple
 from everypoint.data.video.decoding.ffmpeg import Stream
 from everypoint.data.video.paths import shown
 from everypoint.data.video.timing.chapters import chapter_of
+from everypoint.data.video.timing.intervals import HOUR_SECONDS, is_change_of_clocks
 from everypoint.data.video.timing.name_clocks import clock_in
 
 SLACK_FRAMES = 0.5  # by which time stamps may miss each other in a seamless recording
 CLOCK_SLACK_SECONDS = 1.5  # the same for a clock that counts whole seconds, and that may be read late
 MAX_DELAY_SECONDS = 1.5  # by which MPEG-TS muxers delay the first time stamp of a new clock
-_IGNORE = "if that is wrong, set frames.clock to none"
+SEAMLESS = "if the files follow each other without a gap, set frames.clock to none"
+_CREATION = "creation times"
 
 
 class Gap(NamedTuple):
-    """The seconds between the end of a file and the start of the next, and a warning."""
+    """What lies between the end of a file and the start of the next."""
 
-    seconds: float = 0.0
-    note: str = ""
+    seconds: float = 0.0  # negative if they overlap
+    slack: float = 0.0  # by which its clock may be off; a shorter gap is none
+    note: str = ""  # what the clock tells
+    conflict: str = ""  # why the gap is unknown
 
 
 def gap_between(before: Stream, after: Stream, seconds: float, clock: str) -> Gap:
     """The gap after a file that lasts for ``seconds``. ``clock`` is the option ``frames.clock``.
 
-    Files follow each other seamlessly unless a clock proves otherwise. An overlap only gets a warning.
+    Files follow each other seamlessly unless a clock contradicts that.
     """
     first, second = chapter_of(before.path), chapter_of(after.path)
     chapters_on = second[1] - first[1] if first and second and first[0] == second[0] else None
     if clock == "none" or chapters_on == 1:  # also in a time-lapse, whose clock runs faster than its frames
         return Gap()
     names = f"{shown(before.path.name)} and {shown(after.path.name)}"
-    for source, step, slack in _steps(before, after, seconds, clock):
-        if abs(gap := step - seconds) <= slack:
-            return Gap()
-        if gap > 0:
-            return Gap(gap, f"{gap:.6g} s pass between {names} by their {source}, and count in its times; {_IGNORE}")
-        return Gap(0.0, f"{names} overlap by {-gap:.3g} s by their {source}; all frames follow each other in its times")
-    if chapters_on and chapters_on > 1:
-        gap = (chapters_on - 1) * seconds  # a camera ends all chapters at the same size
-        return Gap(gap, f"a chapter is missing between {names}, so about {gap:.0f} s pass there; {_IGNORE}")
+    for source, step, slack, doubt in _steps(before, after, seconds, clock):
+        gap = step - seconds
+        told = f"{gap:.6g} s pass between {names}" if gap > 0 else f"{names} overlap by {-gap:.3g} s"
+        told += f" by their {source}"
+        if abs(gap) > slack and source == _CREATION and clock != "exif":  # an editor notes the time of its export
+            return Gap(conflict=f"{told}; if a camera has noted these, set frames.clock to exif, and {SEAMLESS}")
+        if step < 0:
+            return Gap(conflict=f"{names} are in reverse order by their {source}; {SEAMLESS}")
+        return Gap(gap, slack, told, doubt if gap > slack else "")
+    if chapters_on is not None:
+        return Gap(conflict=f"the chapters {names} are not consecutive; join all chapters in order, or {SEAMLESS}")
     return Gap()
 
 
-def _steps(before: Stream, after: Stream, seconds: float, clock: str) -> Iterator[tuple[str, float, float]]:
-    """The clocks that advance from one file to the next, the best first: name, seconds between the starts, slack."""
+def _steps(before: Stream, after: Stream, seconds: float, clock: str) -> Iterator[tuple[str, float, float, str]]:
+    """The clocks that differ between two files, the best first: name, seconds between the starts, slack, doubt."""
     frame = 1 / (before.fps or 25)
     if clock in ("auto", "exif") and (step := after.start - before.start) > min(MAX_DELAY_SECONDS, seconds / 2):
-        yield "time stamps", step, SLACK_FRAMES * frame
+        yield "time stamps", step, SLACK_FRAMES * frame, ""
     named = clock_in([before.path.stem, after.path.stem], clock) if clock != "exif" else None
-    if named and (step := named.seconds[1] - named.seconds[0]) > 0:
-        yield "names", step, max(CLOCK_SLACK_SECONDS, named.resolution)
+    if named and (step := named.seconds[1] - named.seconds[0]):
+        (before_at, after_at), slack, leap = named.seconds, max(CLOCK_SLACK_SECONDS, named.resolution), step - seconds
+        if abs(abs(leap) - HOUR_SECONDS) <= slack and is_change_of_clocks(named.origin, before_at, after_at, leap):
+            step -= HOUR_SECONDS if leap > 0 else -HOUR_SECONDS
+        yield "names", step, slack, named.doubt if clock == "auto" else ""
     if clock in ("auto", "exif") and before.created and after.created and (step := after.created - before.created) > 0:
         if abs(step - (after.duration or 0)) < CLOCK_SLACK_SECONDS:  # phones note the end of a video, not its start
             step = seconds
-        yield "creation times", step, CLOCK_SLACK_SECONDS
+        yield _CREATION, step, CLOCK_SLACK_SECONDS, ""

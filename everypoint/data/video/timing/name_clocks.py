@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import calendar
 import datetime
 import itertools
 import re
@@ -27,6 +28,11 @@ _DATES = (  # the first that fits all names counts
     rf"(?P<year_last>)(?=\d{{8}}|\d\d?\D)(?P<day>\d\d?)[-_. ]?{_MONTH}[-_. ]?{_YEAR}{_AND_TIME}",
     rf"(?P<short>)(?P<day>\d\d)[-_.]?(?P<month>\d\d)[-_.]?(?P<year>\d\d)[-_ t]?(?=\d{{6}}|(?:\d\d\D){{2}}){_TIME}",
 )
+_YEARLESS = (
+    rf"(?P<month>{'|'.join(_MONTHS)})[-_. ]?(?P<day>\d\d?){_AND_TIME}",
+    rf"(?P<year_last>)(?P<day>\d\d)[-_. ]?(?P<month>\d\d|{'|'.join(_MONTHS)}){_AND_TIME}",
+)
+_YEARS = 2023, 2024  # that stand in for a missing one; the second has a 29 February
 _ORDERS = {  # of a date that may be written in several: the groups that then have its year, month and day
     "year-month": ("day", "month", "year"),
     "day-month": ("year", "month", "day"),
@@ -41,7 +47,8 @@ class Clock(NamedTuple):
     seconds: list[float]  # from any origin
     resolution: float  # seconds; the clock drops what is finer
     rests: Sequence[str] = ()  # the names without their dates and times
-    doubt: str = ""  # a warning that names another reading
+    doubt: str = ""  # another reading that gives other times, and the option that decides
+    origin: float | None = None  # the local time of 0 in seconds since 1970; None for UTC, or if the date is unknown
 
 
 def clock_in(stems: Sequence[str], dates: str = "auto") -> Clock | None:
@@ -57,6 +64,9 @@ def clock_in(stems: Sequence[str], dates: str = "auto") -> Clock | None:
             return clock
     if matches := _matches(_UNIX, stems):
         return _clock(matches, [int(match["whole"]) for match in matches], 1)
+    for pattern in _YEARLESS:
+        if (matches := _matches(pattern, stems)) and (clock := _dated(matches, dates)) and _is_calendar(matches, clock):
+            return clock._replace(origin=None)
     return _time_of_day(matches) if (matches := _matches(_TIME, stems)) else None
 
 
@@ -76,41 +86,68 @@ def _dated(matches: list[re.Match[str]], dates: str) -> Clock | None:
     if "short" not in groups:
         orders = orders[1:] if "year_last" in groups and groups["month"].isdigit() else ["day-month"]
     orders = [dates] if dates in orders else orders
-    readings = [(order, clock) for order in orders if (clock := _with_dates(matches, *_ORDERS[order], dates))]
+    years = [None] if "year" in groups else _YEARS
+    candidates = ((order, _with_dates(matches, *_ORDERS[order], dates, year)) for order in orders for year in years)
+    readings = [(order, clock) for order, clock in candidates if clock]
     if not readings:
         return None
     order, clock = min(readings, key=lambda reading: max(reading[1].seconds))
-    if others := " or ".join(name for name, other in readings if other.seconds != clock.seconds):
-        doubt = f"dates such as {matches[0][0]} are read as {order}, which gives the shortest recording"
-        return clock._replace(doubt=f"{doubt}; if they are {others}, set frames.clock to {others}")
-    return clock
+    others = dict.fromkeys(name for name, other in readings if other.seconds != clock.seconds)
+    if not others or max(_steps(sorted(clock.seconds))) < DAY_SECONDS:  # the others would need a pause of days
+        return clock
+    if list(others) == [order]:
+        return clock._replace(doubt="its dates lack the year, which may have a 29 February; add it to the names")
+    names = " or ".join(dict.fromkeys([order, *others]))
+    return clock._replace(doubt=f"dates such as {matches[0][0]} have several readings; set frames.clock to {names}")
 
 
-def _with_dates(matches: list[re.Match[str]], year: str, month: str, day: str, option: str) -> Clock | None:
+def _is_calendar(matches: list[re.Match[str]], clock: Clock) -> bool:
+    """Whether numbers without a year are several dates, rather than counters."""
+    if len({(match["month"], match["day"]) for match in matches}) < 2:
+        return False
+    if matches[0]["month"].isalpha() or (matches[0]["second"] and len(matches) > 2 and not _may_count(matches)):
+        return True
+    if matches[0]["time"]:
+        return _is_no_counter(matches, clock)
+    numbers = sorted(int(match["day"] + match["month"]) for match in matches)
+    return len(matches) > 3 and len(set(_steps(sorted(clock.seconds)))) == 1 < len(set(_steps(numbers)))
+
+
+def _with_dates(
+    matches: list[re.Match[str]], year: str, month: str, day: str, option: str, assumed_year: int | None
+) -> Clock | None:
     """The clock if these groups are the year, the month and the day; None if a date or a time does not exist."""
     try:
-        midnights = [_midnight(match[year], match[month], match[day]) for match in matches]
+        midnights = [_midnight(str(assumed_year or match[year]), match[month], match[day]) for match in matches]
+        midnights = (
+            _wrapped(midnights, (365 + calendar.isleap(assumed_year)) * DAY_SECONDS) if assumed_year else midnights
+        )
         if not any(match["time"] for match in matches):
             is_daily = len(set(midnights)) == len(matches)  # otherwise a counter tells the photos of a day apart
             return _clock(matches, midnights, DAY_SECONDS) if is_daily else None
         seconds = [midnight + _since_midnight(match) for midnight, match in zip(midnights, matches, strict=True)]
     except ValueError:
         return None
-    clock = _clock(matches, seconds, 1 if matches[0]["second"] else 60)
+    clock = _clock(matches, seconds, 1 if matches[0]["second"] else 60)._replace(origin=min(seconds))
     if option == "auto" and all(match["time"].isdigit() for match in matches) and _may_count(matches):
         if min(int(match["time"]) for match in matches) <= 1:
-            doubt = f"numbers such as {matches[-1]['time']} are read as a counter"
-            doubt += "; if they are times after midnight, set frames.clock to names"
-            # Digits that start at 0 or 1 are a counter. These constant times only carry the warning.
-            return Clock([0.0] * len(matches), 1, [match.string for match in matches], doubt)
+            return Clock([0.0] * len(matches), 1, [match.string for match in matches])  # a counter, and no time
         if clock.resolution == 60:
-            return clock._replace(doubt=_counter_doubt(matches[0]))
+            doubt = f"numbers such as {matches[0]['time']} may be times of day or a counter"
+            return clock._replace(doubt=f"{doubt}; set frames.clock to names or to none")
     return clock
+
+
+def _wrapped(seconds: list[int], period: int) -> list[int]:
+    """Times within a day or a year, continued beyond its end if they pause for more than half of it."""
+    ordered = sorted(seconds)
+    pause, early = max(zip(_steps(ordered), ordered, strict=False), default=(0, 0))
+    return [second + period * (pause > period / 2 and second <= early) for second in seconds]
 
 
 def _midnight(year: str, month: str, day: str) -> int:
     number = int(month) if month.isdigit() else _MONTHS.index(month.lower()) + 1
-    return DAY_SECONDS * datetime.date(int(year.rjust(3, "0").rjust(4, "2")), number, int(day)).toordinal()
+    return calendar.timegm(datetime.date(int(year.rjust(3, "0").rjust(4, "2")), number, int(day)).timetuple())
 
 
 def _since_midnight(match: re.Match[str]) -> int:
@@ -124,8 +161,13 @@ def _since_midnight(match: re.Match[str]) -> int:
 
 def _may_count(matches: list[re.Match[str]]) -> bool:
     """Whether the digits of the times stay within one hundred, and mostly rise by one, as those of a counter do."""
-    numbers = sorted(int(match["time"]) for match in matches)
+    numbers = _time_digits(matches)
     return numbers[0] // 100 == numbers[-1] // 100 and statistics.median(_steps(numbers) or [0]) == 1
+
+
+def _time_digits(matches: list[re.Match[str]]) -> list[int]:
+    """The times as sorted numbers, such as 170450."""
+    return sorted(int(match["hour"] + match["minute"] + (match["second"] or "")) for match in matches)
 
 
 def _time_of_day(matches: list[re.Match[str]]) -> Clock | None:
@@ -135,16 +177,14 @@ def _time_of_day(matches: list[re.Match[str]]) -> Clock | None:
     except ValueError:
         return None
     is_longer = any(match["fraction"] and match["point"] != "." and len(match["fraction"]) != 3 for match in matches)
-    if len(matches) < 3 or is_longer or len(set(map(_rest, matches))) not in (1, len(matches)):
+    rests = len(set(map(_rest, matches)))  # beside another number that varies, four digits are more likely a date
+    if len(matches) < 3 or is_longer or rests not in (1, len(matches) if matches[0]["second"] else 1):
         return None
-    ordered = sorted(seconds)
-    pause, morning = max(zip(_steps(ordered), ordered, strict=False))
-    passes_midnight = pause > DAY_SECONDS / 2
-    seconds = [second + DAY_SECONDS * (passes_midnight and second <= morning) for second in seconds]
-    clock = _clock(matches, seconds, 1 if matches[0]["second"] else 60)
-    if not (matches[0]["half"] or re.search("[:h]", matches[0]["time"]) or _is_no_counter(matches, clock)):
-        return None
-    return clock._replace(doubt=_counter_doubt(matches[0], " that pass midnight" * passes_midnight))
+    clock = _clock(matches, _wrapped(seconds, DAY_SECONDS), 1 if matches[0]["second"] else 60)
+    if matches[0]["half"] or re.search("[:h]", matches[0]["time"]):
+        return clock
+    is_pair = not matches[0]["time"].isdigit() and not matches[0]["second"]  # such as a trial and a frame
+    return clock if not is_pair and _is_no_counter(matches, clock) else None
 
 
 def _is_no_counter(matches: list[re.Match[str]], clock: Clock) -> bool:
@@ -153,19 +193,13 @@ def _is_no_counter(matches: list[re.Match[str]], clock: Clock) -> bool:
     They must jump at a carry, as from 1259 to 1300. As times they must also be evenly spaced, or have so many
     different endings below 60 that a counter is unlikely.
     """
-    numbers = sorted(int(match["hour"] + match["minute"] + (match["second"] or "")) for match in matches)
+    numbers = _time_digits(matches)
     if numbers[0] // 100 == numbers[-1] // 100 or len(set(_steps(numbers))) == 1:
-        return False
-    if not matches[0]["time"].isdigit() and not matches[0]["second"]:  # two numbers, such as a trial and a frame
         return False
     steps = _steps(sorted(clock.seconds))
     usual = statistics.median(steps)
     steady = sum(abs(step - usual) <= clock.resolution for step in steps) / len(steps)
     return steady >= MIN_STEADY_SHARE or len({number % 100 for number in numbers}) >= MIN_ENDINGS
-
-
-def _counter_doubt(match: re.Match[str], remark: str = "") -> str:
-    return f"numbers such as {match['time']} are read as times of day{remark}; if they count, set frames.clock to none"
 
 
 def _clock(matches: list[re.Match[str]], whole: Sequence[int], resolution: float) -> Clock:

@@ -16,7 +16,7 @@ import numpy as np
 
 from everypoint.data.video.paths import image_files, places_of, shown
 from everypoint.data.video.timing.exif import exif_clock
-from everypoint.data.video.timing.intervals import true_times
+from everypoint.data.video.timing.intervals import true_times, without_summer_time
 from everypoint.data.video.timing.name_clocks import Clock, clock_in
 from everypoint.errors import InputError
 
@@ -34,6 +34,7 @@ class Photos(NamedTuple):
     times: list[float] | None = None  # seconds from the first one, if a clock tells them
     timed_by: str = ""  # that clock
     notes: Sequence[str] = ()  # warnings
+    conflict: str = ""  # why the times are withheld, and which option decides
 
 
 class _Counter(NamedTuple):
@@ -52,8 +53,8 @@ def photos_in(path: Path, clock: str = "auto") -> Photos:
 def in_time(files: list[Path], clock: str = "auto") -> Photos:
     """Give photos their order and their times. ``clock`` is the option ``frames.clock``.
 
-    A clock decides, unless it runs backwards between consecutive numbers of a counter. EXIF takes precedence over the
-    names. Raises :class:`InputError` if ``clock`` is ``exif`` and a photo has no capture time.
+    A clock decides, unless it runs backwards between consecutive numbers of a counter. That is a conflict, and so are
+    names and EXIF with other intervals. Raises :class:`InputError` if ``clock`` is ``exif`` and a photo lacks its time.
     """
     stems = [file.stem for file in files]
     if clock == "none" or len(files) < 2:
@@ -63,20 +64,16 @@ def in_time(files: list[Path], clock: str = "auto") -> Photos:
     if named and not counter.numbers:
         counter = _Counter(list(range(len(files))))
     taken, notes = _capture_times(files, clock)
-    order, source, timed_by = counter.order, None, ""
-    if named and len(set(named.seconds)) > 1:
-        order, fits, disagreement = _weighed(files, order, counter.numbers, named, NAMES, clock)
-        source, timed_by = (named, NAMES) if fits else (None, "")
-        notes += disagreement
-    if taken:
-        is_explained = source is None and bool(counter.doubt)  # EXIF settles whether the counter has wrapped
-        order, fits, disagreement = _weighed(files, order, counter.numbers, taken, EXIF, clock)
-        notes += [] if clock == "exif" or (fits and is_explained) else disagreement or _drift(files, source, taken)
-        source, timed_by = (taken, EXIF) if fits else (source, timed_by)
+    named = named if named and len(set(named.seconds)) > 1 else None
+    named, taken = (found and _steadied(found, counter) for found in (named, taken))
+    source, timed_by = (taken, EXIF) if taken else (named, NAMES)
     if source is None:
-        return _counted(files, counter, [*notes, named.doubt] if named and named.doubt else notes)
-    notes += [source.doubt] if source.doubt and clock == "auto" else []
-    return _timed(files, order, counter.numbers, source, timed_by, notes, clock)
+        return _counted(files, counter, notes)
+    if clock == "auto" and (conflict := _reversal(files, counter, source, timed_by)):
+        return _counted(files, counter, notes)._replace(conflict=conflict)
+    order = sorted(counter.order, key=source.seconds.__getitem__)
+    photos = _timed(files, order, counter.numbers, source, timed_by, notes, clock)
+    return photos._replace(conflict=source.doubt or _drift(files, named, taken)) if clock == "auto" else photos
 
 
 def _capture_times(files: list[Path], clock: str) -> tuple[Clock | None, list[str]]:
@@ -90,35 +87,37 @@ def _capture_times(files: list[Path], clock: str) -> tuple[Clock | None, list[st
     return None, [f"{lacking}, so those of the other photos are not used"] if found else []
 
 
-def _weighed(
-    files: list[Path], order: list[int], numbers: list[int] | None, clock: Clock, source: str, option: str
-) -> tuple[list[int], bool, list[str]]:
-    """The order after a look at a clock, whether that is the clock's, and a warning if they disagree."""
-    backwards = [(a, b) for a, b in itertools.pairwise(order) if clock.seconds[b] < clock.seconds[a]]
-    if not backwards:
-        return order, True, []
-    own, other = ("exif", "names") if source == EXIF else ("names", "none")
-    within_count = [(a, b) for a, b in backwards if numbers and numbers[b] - numbers[a] == 1]
-    first, second = (shown(files[index].name) for index in (within_count or backwards)[0])
-    readings = f"{first} comes before {second} by its name, but after it by the time in {source}"
-    if within_count and option != own:
-        return order, False, [f"{readings}; the numbers decide, unless you set frames.clock to {own}"]
-    is_expected = option != "auto" or (source == NAMES and not numbers)  # dates that begin with the day do not sort
-    notes = [] if is_expected else [f"{readings}; the time decides, unless you set frames.clock to {other}"]
-    return sorted(order, key=clock.seconds.__getitem__), True, notes
+def _steadied(clock: Clock, counter: _Counter) -> Clock:
+    """A clock without the leaps of summer time. A counter tells in which order the photos of a doubled hour belong."""
+    read = np.array(clock.seconds)
+    for places in (np.array(counter.numbers or np.argsort(counter.order)), read.argsort(kind="stable").argsort()):
+        order = places.argsort()
+        steadied = without_summer_time(read[order], places[order], clock.origin, clock.resolution)
+        if (np.diff(steadied) >= 0).all():
+            return clock._replace(seconds=steadied[order.argsort()].tolist())
+    return clock
 
 
-def _drift(files: list[Path], named: Clock | None, taken: Clock) -> list[str]:
-    """A warning if the names and EXIF agree on the order, but not on the intervals."""
-    if named is None:
-        return []
+def _reversal(files: list[Path], counter: _Counter, clock: Clock, source: str) -> str:
+    """The conflict if a clock runs backwards between consecutive numbers; else empty."""
+    for a, b in itertools.pairwise(counter.order):
+        if counter.numbers and counter.numbers[b] - counter.numbers[a] == 1 and clock.seconds[b] < clock.seconds[a]:
+            why = f"{shown(files[a].name)} comes before {shown(files[b].name)} by its number, but after it by the time"
+            return f"{why} in {source}; set frames.clock to {'exif' if source == EXIF else 'names'} or to none"
+    return ""
+
+
+def _drift(files: list[Path], named: Clock | None, taken: Clock | None) -> str:
+    """The conflict if the names and EXIF have other intervals; else empty."""
+    if named is None or taken is None or named.doubt:
+        return ""
     drift = np.subtract(named.seconds, taken.seconds)
     if np.ptp(drift) <= MAX_DRIFT_SECONDS + named.resolution:
-        return []
+        return ""
     worst = int(np.abs(drift - drift[0]).argmax())
     by_name, by_exif = (clock.seconds[worst] - clock.seconds[0] for clock in (named, taken))
     readings = f"{shown(files[worst].name)} is {by_name:g} s after {shown(files[0].name)} by its name"
-    return [f"{readings}, but {by_exif:g} s by EXIF; EXIF decides, unless you set frames.clock to names"]
+    return f"{readings}, but {by_exif:g} s by EXIF; set frames.clock to names or to exif"
 
 
 def _timed(

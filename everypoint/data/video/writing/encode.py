@@ -3,71 +3,27 @@
 from __future__ import annotations
 
 import contextlib
-import errno
 import itertools
-import logging
 import os
-import threading
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 import numpy as np
 
 from everypoint.base.artifacts.atomic import atomic_path
+from everypoint.base.artifacts.rates import steady_rate
 from everypoint.base.artifacts.video import VideoMeta
-from everypoint.base.host import system
 from everypoint.data.video.decoding.colours import BT709, Colours
-from everypoint.data.video.decoding.ffmpeg import Stream, probe
-from everypoint.data.video.decoding.process import Child, available, ffmpeg_path
+from everypoint.data.video.decoding.ffmpeg import Stream, header_of
 from everypoint.data.video.decoding.stills import is_stills
 from everypoint.data.video.paths import shown
 from everypoint.data.video.sources.discover import Entry
-from everypoint.data.video.writing.raw_input import RawInput, at_rate, at_times, during
-from everypoint.data.video.writing.sound import Sound, decoded, sound_during
-from everypoint.errors import InputError, MissingPackageError, ResourceError
+from everypoint.data.video.writing.muxing import WITH_ALPHA, Format, Playback, encode, h264, live_h264
+from everypoint.data.video.writing.sound import Sound, sound_during
+from everypoint.errors import InputError
 
-ENCODE_SECONDS = 3600.0  # without a new frame
 CRF = 19  # of H.264, in videos that show a result
-
-log = logging.getLogger(__name__)
-
-
-class Format(NamedTuple):
-    """A kind of video file, as options of ffmpeg."""
-
-    pixels: str
-    video: Sequence[str]  # begins with -c:v and the encoder
-    audio: Sequence[str]
-    container: Sequence[str]
-
-
-WITH_ALPHA = {
-    ".mov": Format(
-        "yuva444p10le",
-        # A fixed quantiser saves the encoder its slow search for one.
-        ["-c:v", "prores_ks", "-profile:v", "4444", "-qscale:v", "4", "-vendor", "apl0"],
-        ["-c:a", "pcm_s16le"],
-        ["-movflags", "+write_colr", "-f", "mov"],
-    ),
-    ".webm": Format(
-        "yuva420p",
-        # The real-time mode takes half the time, but does not keep clear and opaque areas exact.
-        ["-c:v", "libvpx-vp9", "-crf", "15", "-b:v", "0", "-cpu-used", "5", "-row-mt", "1", "-auto-alt-ref", "0"],
-        ["-c:a", "libopus", "-b:a", "160k"],
-        ["-f", "webm"],
-    ),
-}
-
-
-class _Playback(NamedTuple):
-    """How players are to show frames."""
-
-    fps: float
-    aspect: float
-    sound: Sound | None
-    colours: Colours = BT709
-    times: Sequence[float] = ()  # if the rate varies: seconds of each frame, and of the end
 
 
 def sound_of(entry: Entry | None, meta: VideoMeta) -> Sound | None:
@@ -84,7 +40,7 @@ def colours_of(entry: Entry | None) -> Colours:
 def _stream_of(entry: Entry | None) -> Stream | None:
     with contextlib.suppress(InputError, OSError):
         if entry and not is_stills(entry):
-            return probe(entry.path, entry.key)
+            return header_of(entry.path, entry.key)
     return None
 
 
@@ -124,17 +80,18 @@ def write_as_played(
     Where the rate varies, each frame keeps its own time.
     """
     path = Path(path)
-    playback = _Playback(fps, aspect, sound, colours)
+    playback, bounds = Playback(fps, aspect, sound, colours), None
     if "playback_fps" in recorded:
         playback = playback._replace(fps=recorded["playback_fps"] / recorded.get("stride", 1))
     elif len(times := recorded.get("times", ())) > 1:
         end = sound.seconds if sound else times[-1] + np.median(np.diff(times))
-        playback = playback._replace(times=[*times, end])
+        bounds = [*times, end]
+        playback = playback._replace(fps=steady_rate(bounds), is_uneven=True)
     shape, frames = _peek(frames, path)
     if shape[2:] == (4,):
-        _write(path, frames, shape, _with_alpha(path), playback)
+        _write(path, frames, shape, _with_alpha(path), playback, bounds)
     else:
-        _write(path, frames, (*shape[:2], 3), _mp4(crf, "veryfast"), playback)
+        _write(path, frames, (*shape[:2], 3), h264(crf, "veryfast"), playback, bounds)
 
 
 def write_mp4(
@@ -152,7 +109,7 @@ def write_mp4(
     """Encode frames uint8 [H, W, 3] RGB to an MP4 file. The file appears only when it is complete.
 
     If a side is odd, its last row or column is repeated. Equal frames give equal bytes on the same machine, and with
-    ``threads`` on every machine with the same ffmpeg.
+    ``threads`` on every machine with the same PyAV.
 
     Args:
         path: the file, ending in ``.mp4``.
@@ -166,21 +123,24 @@ def write_mp4(
         sound: is added in stereo. If it cannot be decoded, the video is silent, with a warning.
 
     Raises:
-        ResourceError: ffmpeg failed or the disk is full; the message contains ffmpeg's reason.
+        ResourceError: the encoder failed or the disk is full.
         ValueError: there are no frames, or a frame has another shape or type.
     """
     path = Path(path)
     shape, frames = _peek(frames, path)
-    _write(path, frames, (*(size or shape[:2]), 3), _mp4(crf, effort, threads), _Playback(fps, aspect, sound))
+    _write(path, frames, (*(size or shape[:2]), 3), h264(crf, effort, threads), Playback(fps, aspect, sound))
 
 
 def write_live(
     path: Path, frames: Iterable[tuple[np.ndarray, float]], size: tuple[int, int], fps: float, aspect: float = 1.0
 ) -> None:
-    """Encode frames of ``size`` (H, W) with their seconds from 0 to an MP4 file as they arrive, at the least effort."""
-    spans = ((_stored(frame, (*size, 3), path), seconds, seconds + 1 / fps) for frame, seconds in frames)
-    raw = during(spans, (*(side + side % 2 for side in size), 3), fps)
-    _encode(path, raw, _mp4(CRF, "ultrafast"), _Playback(fps, aspect, None), live=True)
+    """Encode frames of ``size`` (H, W) with their seconds from 0 to an MP4 file as they arrive, at the least effort.
+
+    The file grows under its final name, and can be played at any time. A kill loses about its last second.
+    """
+    timed = ((_stored(frame, (*size, 3), path), seconds, seconds + 1 / fps) for frame, seconds in frames)
+    path.parent.mkdir(parents=True, exist_ok=True)
+    encode(path, shown(path), timed, live_h264(CRF), Playback(fps, aspect, None, is_uneven=True))
 
 
 def _peek(frames: Iterable[np.ndarray], path: Path) -> tuple[tuple[int, ...], Iterator[np.ndarray]]:
@@ -192,30 +152,19 @@ def _peek(frames: Iterable[np.ndarray], path: Path) -> tuple[tuple[int, ...], It
     return first.shape, itertools.chain([first], iterator)
 
 
-def _write(path: Path, frames: Iterable[np.ndarray], shape: tuple[int, ...], kind: Format, playback: _Playback) -> None:
-    stored, frames = _peek((_stored(frame, shape, path) for frame in frames), path)
-    raw = at_times(frames, stored, playback.times) if playback.times else at_rate(frames, stored, playback.fps)
-    _encode(path, raw, kind, playback)
-
-
-def _encode(path: Path, raw: RawInput, kind: Format, playback: _Playback, *, live: bool = False) -> None:
-    """Run the encoder. A ``live`` one outlasts any pause of its source, and the Ctrl-C that ends its recording."""
-    seconds = threading.TIMEOUT_MAX / 2 if live else ENCODE_SECONDS
-    with atomic_path(path) as temporary, decoded(playback.sound) as sound:
-        with Child(_command(temporary, raw, sound, kind, playback), seconds, write=True, detached=live) as child:
-            system.widen_pipe(child.process.stdin.fileno())
-            try:
-                for chunk in raw.chunks:
-                    child.process.stdin.write(chunk)
-                    child.moved()
-                child.process.stdin.close()
-            except OSError as error:  # if ffmpeg has stopped, its messages explain why
-                if error.errno not in (errno.EPIPE, errno.EINVAL) or error.filename:  # Windows reports EINVAL
-                    raise
-            status = child.finish()
-        if status != 0:
-            why = "it took too long" if child.timed_out else (child.log.errors or [f"ffmpeg failed ({status})"])[-1]
-            raise ResourceError(f"cannot write the video {shown(path)}", shown(why), "check the disk, then run again")
+def _write(
+    path: Path,
+    frames: Iterable[np.ndarray],
+    shape: tuple[int, ...],
+    kind: Format,
+    playback: Playback,
+    bounds: list[float] | None = None,
+) -> None:
+    """Write a whole file. If the rate varies, ``bounds`` are the seconds of each frame, and of the end."""
+    spans = itertools.pairwise(bounds or (float(t * playback.tick) for t in itertools.count()))
+    timed = ((_stored(frame, shape, path), *span) for frame, span in zip(frames, spans, strict=bool(bounds)))
+    with atomic_path(path) as temporary:
+        encode(temporary, shown(path), timed, kind, playback)
 
 
 def _stored(frame: np.ndarray, shape: tuple[int, ...], path: Path) -> np.ndarray:
@@ -228,45 +177,8 @@ def _stored(frame: np.ndarray, shape: tuple[int, ...], path: Path) -> np.ndarray
     return np.ascontiguousarray(frame)
 
 
-def _command(temporary: Path, raw: RawInput, sound: list[str], kind: Format, playback: _Playback) -> list[str]:
-    primaries, transfer = playback.colours
-    filters = [
-        "scale=flags=accurate_rnd+full_chroma_int+bitexact:out_color_matrix=bt709:out_range=tv",
-        f"format={kind.pixels}",
-        f"setparams=colorspace=bt709:range=tv:color_primaries={primaries}:color_trc={transfer}",
-        *([f"setsar={playback.aspect}:max=1000"] if playback.aspect != 1 else []),
-    ]
-    return [
-        ffmpeg_path(), "-hide_banner", "-nostdin", "-nostats", "-loglevel", "repeat+level+error", "-y",
-        *raw.before, "-i", "pipe:0", *sound,
-        "-vf", ",".join(filters), *kind.video, *raw.after, *(kind.audio if sound else []),
-        "-fflags", "+bitexact", "-flags:v", "+bitexact", "-map_metadata", "-1",
-        *kind.container, f"file:{os.path.abspath(temporary)}",
-    ]  # fmt: skip
-
-
 def _with_alpha(path: Path) -> Format:
-    what = f"cannot write the video {shown(path)}"
-    kind = WITH_ALPHA.get(path.suffix.lower())
-    if kind is None:
-        raise InputError(what, "this format has no transparency", f"end its name with {' or '.join(WITH_ALPHA)}")
-    if (encoder := kind.video[1]) not in encoders():
-        raise MissingPackageError(what, f"this ffmpeg has no {encoder}", "unset IMAGEIO_FFMPEG_EXE")
+    if (kind := WITH_ALPHA.get(path.suffix.lower())) is None:
+        cure = f"end its name with {' or '.join(WITH_ALPHA)}"
+        raise InputError(f"cannot write the video {shown(path)}", "this format has no transparency", cure)
     return kind
-
-
-def _mp4(crf: int, effort: str, threads: int | None = None) -> Format:
-    video = [*_codec(crf, effort), *(["-threads", str(threads)] if threads else [])]
-    return Format("yuv420p", video, ["-c:a", "aac", "-b:a", "192k"], ["-movflags", "+faststart", "-f", "mp4"])
-
-
-def _codec(crf: int, effort: str) -> list[str]:
-    if "libx264" in encoders():
-        return ["-c:v", "libx264", "-preset", effort, "-crf", str(crf)]
-    log.warning("this ffmpeg has no libx264, so videos are written as MPEG-4, which some browsers do not play")
-    return ["-c:v", "mpeg4", "-q:v", "3"]
-
-
-def encoders() -> frozenset[str]:
-    """Names of the encoders in this ffmpeg."""
-    return available("encoders")

@@ -78,7 +78,7 @@ class NetworkSource(DecodedSource):
         if self._address.scheme != "rtsp":
             return super()._failure(feed)
         # ffmpeg's messages quote the address, so only known phrases are passed on.
-        what, messages = f"{self._host} cannot be opened", " ".join(feed.log.errors)
+        what, messages = f"{self._host} cannot be opened", " ".join(feed.log.messages + feed.log.errors)
         if status := re.search(r"method [A-Z_]+ failed: (\d{3})", messages):
             code = int(status[1])
             why = f"it answers {code} {RTSP_PHRASES.get(code, '')}".strip()

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 import numpy as np
 import pytest
+from imageio_ffmpeg import get_ffmpeg_exe
 from PIL import Image
 
 import everypoint
@@ -14,7 +15,6 @@ from everypoint.applications.exports.layers import save_layers
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.decoding.decode import read_frames
 from everypoint.data.video.decoding.ffmpeg import probe
-from everypoint.data.video.decoding.process import ffmpeg_path
 from everypoint.data.video.masks import label_type, read_masks
 from everypoint.data.video.sources.discover import Entry, only_entry
 from everypoint.pipeline.stages import frames as frames_stage
@@ -26,7 +26,7 @@ FRAMES = np.zeros((3, 24, 32, 3), np.uint8)
 
 
 def ffmpeg(*words):
-    return subprocess.run([ffmpeg_path(), "-v", "error", *map(str, words)], check=True, capture_output=True).stdout
+    return subprocess.run([get_ffmpeg_exe(), "-v", "error", *map(str, words)], check=True, capture_output=True).stdout
 
 
 def played(entry, folder, **options):

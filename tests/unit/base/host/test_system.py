@@ -6,7 +6,6 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-import cv2
 import numpy as np
 import pytest
 
@@ -14,8 +13,7 @@ from everypoint.base.artifacts import atomic, locks
 from everypoint.base.artifacts.folder import FolderWriter, check_folder
 from everypoint.base.artifacts.runs import events
 from everypoint.base.host import system
-from everypoint.data.video.decoding.process import Child
-from everypoint.data.video.writing.encode import write_mp4
+from everypoint.data.video.decoding.process import Input, Request
 from everypoint.errors import ConfigError, ResourceError
 from everypoint.interfaces.commands.run import watch
 from everypoint.pipeline.plan import driver
@@ -124,11 +122,6 @@ def test_paths_that_get_too_long_are_refused_before_the_run(monkeypatch):
         driver.check_length("/" + "r" * 100, ["a", "v" * 64])
 
 
-def test_opencv_opens_a_file_of_any_name(tmp_path):
-    atomic.write_bytes(path := tmp_path / "Größe 猫.tif", cv2.imencode(".tif", np.zeros((2, 3), np.uint8))[1].tobytes())
-    assert cv2.imreadmulti(system.for_c_library(path), 0, 1)[1][0].shape == (2, 3)
-
-
 def test_a_result_that_snakemake_cannot_remove_is_one_sentence(tmp_path, monkeypatch, capfd):
     """The line is Snakemake's under Wine, while another process has the file open."""
     monkeypatch.chdir(tmp_path)
@@ -157,14 +150,9 @@ def test_a_program_in_the_working_directory_is_not_found(tmp_path, monkeypatch):
 
 def test_a_child_that_takes_too_much_memory_is_ended_without_limits_of_the_system(monkeypatch):
     monkeypatch.setattr(system, "confine", lambda *_: False)  # as on macOS and Windows
-    with Child([sys.executable, "-c", "import time; a = b'x' * 10**8; time.sleep(99)"], 60, memory=5 * 10**7) as child:
-        assert child.finish() != 0
-    assert child.log.reason("") == "it needs too much memory"
-
-
-def test_an_encoder_that_stops_is_one_sentence(tmp_path):
-    with pytest.raises(ResourceError, match="cannot write the video"):
-        write_mp4(tmp_path / "a.mp4", [np.zeros((256, 256, 3), np.uint8)] * 99, 0.0)
+    request = Request(Input("pipe:0", "mpegts", {}), {"header": {}}, 60, memory=10**6)
+    assert list(request) == []
+    assert request.log.reason() == "it needs too much memory"
 
 
 def test_what_a_command_leaves_behind_ends_with_it(tmp_path, monkeypatch):

@@ -105,24 +105,15 @@ def test_clips_become_annotated_videos_of_the_workflow(table: Path, clips: Path,
 
 
 @pytest.mark.slow
-def test_a_second_run_does_not_decode_again(
-    table: Path, clips: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_second_run_does_not_decode_again(table: Path, clips: Path, tmp_path: Path) -> None:
     output = tmp_path / "kinetics"
     build_kinetics(table, clips, output)
     (clips / "broken00000_000007_000017.mp4").unlink()
     (output / "id-bcdefghijk_000000_000010.annotations.npz").write_bytes(b"damaged")
-    run, decoded = subprocess.Popen, []
-
-    def count(command: list[str], **options: object) -> object:
-        if "libx264" in command:
-            decoded.append(command[-1])
-        return run(command, **options)
-
-    monkeypatch.setattr(subprocess, "Popen", count)
+    inodes = {path: path.stat().st_ino for path in output.glob("*.mp4")}
     assert len(build_kinetics(table, clips, output).videos) == 2
-    assert len(decoded) == 1
-    assert "id-bcdefghijk" in decoded[0]
+    rewritten = [path.name for path, inode in inodes.items() if path.stat().st_ino != inode]
+    assert rewritten == ["id-bcdefghijk_000000_000010.mp4"]
 
 
 @pytest.mark.parametrize(

@@ -6,8 +6,7 @@ import subprocess
 from pathlib import Path
 
 import numpy as np
-
-from everypoint.data.video.decoding.process import ffmpeg_path
+from imageio_ffmpeg import get_ffmpeg_exe
 
 LOSSLESS = ("-c:v", "ffv1", "-pix_fmt", "bgr0")
 
@@ -27,7 +26,7 @@ def encode(path: Path, frames: np.ndarray, *output: str, fps: str = "10", before
 
 def run(path: Path, *arguments: str, data: bytes = b"") -> Path:
     """``ffmpeg ARGUMENTS path``, without a shell; fails with ffmpeg's words."""
-    command = [ffmpeg_path(), "-hide_banner", "-v", "error", "-y", "-threads", "1", *arguments, f"file:{path}"]
+    command = [get_ffmpeg_exe(), "-hide_banner", "-v", "error", "-y", "-threads", "1", *arguments, f"file:{path}"]
     done = subprocess.run(command, input=data, capture_output=True, check=False)
     assert done.returncode == 0, done.stderr.decode()
     return path

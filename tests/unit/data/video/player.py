@@ -5,8 +5,7 @@ import subprocess
 from typing import NamedTuple
 
 import numpy as np
-
-from everypoint.data.video.decoding.process import ffmpeg_path
+from imageio_ffmpeg import get_ffmpeg_exe
 
 
 class Played(NamedTuple):
@@ -21,7 +20,7 @@ class Played(NamedTuple):
 def play(path):
     decoder = ["-c:v", "libvpx-vp9"] if path.suffix == ".webm" else []  # ffmpeg's own ignores alpha
     command = [
-        ffmpeg_path(), "-nostdin", "-nostats", "-copyts", *decoder, "-i", path,
+        get_ffmpeg_exe(), "-nostdin", "-nostats", "-copyts", *decoder, "-i", path,
         "-vf", "showinfo,scale=flags=accurate_rnd+full_chroma_int", "-fps_mode", "passthrough",
         "-pix_fmt", "rgba", "-f", "rawvideo", "-",
     ]  # fmt: skip
@@ -37,5 +36,7 @@ def play(path):
 
 def _beeps(path):
     listen = ["-vn", "-af", "apad=pad_dur=0.1,silencedetect=n=-20dB:d=0.02", "-f", "null", "-"]
-    done = subprocess.run([ffmpeg_path(), "-nostdin", "-copyts", "-i", path, *listen], capture_output=True, check=True)
+    done = subprocess.run(
+        [get_ffmpeg_exe(), "-nostdin", "-copyts", "-i", path, *listen], capture_output=True, check=True
+    )
     return [float(time) for time in re.findall(rb"silence_end: (\S+)", done.stderr)[:-1]]  # the last is the file's end

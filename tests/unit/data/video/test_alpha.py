@@ -2,15 +2,13 @@
 
 import numpy as np
 import pytest
+import tifffile
 from PIL import Image
 
 from everypoint.config.sections import FramesOptions
-from everypoint.data.video.decoding import stills
 from everypoint.data.video.decoding.decode import read_frames
 from everypoint.data.video.masks import read_stored
 from everypoint.data.video.sources.discover import only_entry
-
-tifffile = pytest.importorskip("tifffile")
 
 SOFT = np.full((4, 256, 4), (200, 120, 40, 0), np.uint8)
 SOFT[..., 3] = np.arange(256)
@@ -51,9 +49,7 @@ def test_straight_alpha_is_exact_and_upright(suffix, mode, tmp_path):
 @pytest.mark.slow_repeats
 @pytest.mark.parametrize("alpha, dtype", KINDS)
 @pytest.mark.parametrize("kind", ["folder", "stack", "large stack"])
-def test_frames_are_multiplied_by_alpha_once(alpha, dtype, kind, tmp_path, monkeypatch):
-    if kind == "large stack":
-        monkeypatch.setattr(stills, "LARGEST", 0)
+def test_frames_are_multiplied_by_alpha_once(alpha, dtype, kind, tmp_path):
     if kind == "folder":
         for t in range(3):
             path = write_tiff(tmp_path / f"{t}.tif", SOFT, alpha, dtype).parent

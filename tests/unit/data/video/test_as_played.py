@@ -4,7 +4,6 @@ import numpy as np
 import pytest
 
 from everypoint.config.sections import FramesOptions
-from everypoint.data.video.decoding import ffmpeg
 from everypoint.data.video.decoding.decode import read_frames
 from everypoint.data.video.reader import Reader
 from everypoint.data.video.sources.discover import only_entry
@@ -63,11 +62,10 @@ def test_streams_that_start_at_different_times_stay_in_step(suffix, late, beep, 
 
 
 @pytest.mark.slow
-def test_joined_recordings_get_a_warning_about_their_sound(tmp_path, caplog):
+def test_joined_recordings_have_no_sound_that_is_out_of_step(tmp_path):
     path = run(tmp_path / "a.ts", *PICTURE, *BEEP)
     path.write_bytes(2 * path.read_bytes())
-    copied(path)
-    assert "out of step" in caplog.text
+    assert copied(path).beeps == pytest.approx([0.5], abs=0.02)
 
 
 def hdr(path, colours, transfer, white_nits=203):
@@ -97,10 +95,3 @@ def test_highlights_keep_their_order(tmp_path):
     greys = read_frames(entry, FramesOptions())[0][0, 8, 8::16, 1].astype(int)
     assert (np.diff(greys) > 2).all()
     assert greys[-1] >= 253
-
-
-@pytest.mark.slow
-def test_an_ffmpeg_that_cannot_tone_map_keeps_the_tags(tmp_path, monkeypatch):
-    entry = hdr(tmp_path / "a.mkv", [(60, 190, 60)], "arib-std-b67")
-    monkeypatch.setattr(ffmpeg, "available", lambda kind: frozenset())
-    assert copied(entry.path).tags == ("bt2020", "arib-std-b67")

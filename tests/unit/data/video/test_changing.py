@@ -9,6 +9,7 @@ import pytest
 import everypoint
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.decoding.decode import read_frames
+from everypoint.data.video.decoding.ffmpeg import probe
 from everypoint.data.video.lazy import LazyFrames
 from everypoint.data.video.originals import originals_of
 from everypoint.data.video.reader import Reader
@@ -90,8 +91,29 @@ def test_frames_keep_their_numbers_across_the_change_for_every_reader(changing):
         np.testing.assert_array_equal(reader[:], frames)
 
 
-def test_a_turned_video_is_stretched_and_the_warning_says_so(changing, tmp_path):
+def test_a_turned_video_keeps_its_shape_too(changing, tmp_path):
     frames, meta = read(run(tmp_path / "a.mp4", "-display_rotation", "90", "-i", str(changing), "-c", "copy"))
-    assert (frames.shape, numbers(frames)) == ((15, 96, 64, 3), list(range(15)))
+    assert np.abs(frames.astype(int) - np.rot90(read(changing)[0], axes=(1, 2))).mean() < 0.5
     (warning,) = meta.warnings
-    assert "stretched to 64x96" in warning
+    assert "fitted into 64x96" in warning
+
+
+@pytest.mark.slow
+def test_an_interlaced_video_keeps_its_shape_too(tmp_path):
+    woven = (
+        "-vf",
+        "tinterlace=interleave_top,setfield=tff",
+        "-flags",
+        "+ildct+ilme",
+        "-pix_fmt",
+        "yuv420p",
+        "-f",
+        "h264",
+    )
+    sources = (("-f", "lavfi", "-i", f"testsrc2=s={size}:d=2,lutyuv=y=100+val/2") for size in ("128x96", "64x96"))
+    (path := tmp_path / "a.h264").write_bytes(b"".join(run(tmp_path / "b", *of, *woven).read_bytes() for of in sources))
+    frames, _ = read(path)
+    assert probe(path).fields == "tff"
+    assert len(frames) == 50
+    assert frames[25:, :, :32].max() == frames[25:, :, 96:].max() == 0
+    assert frames[25:, :, 32:96].max(axis=3).min() > 0

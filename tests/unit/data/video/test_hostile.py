@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
+import collections
 import os
 import struct
 import subprocess
 import sys
-import threading
-import time
 import zlib
 
 import numpy as np
+import psutil
 import pytest
 
 from everypoint.config.sections import FramesOptions
-from everypoint.data.video.decoding import decode, ffmpeg, frame_stream, pixels, process
+from everypoint.data.video.decoding import ffmpeg, frame_stream, pixels, process
 from everypoint.data.video.decoding.containers import CONTAINERS
 from everypoint.data.video.decoding.decode import read_frames
 from everypoint.data.video.sources.discover import Entry, discover
@@ -83,7 +83,7 @@ def test_playlists_under_another_name_open_nothing(tmp_path, secret, listener, k
 
 
 def test_text_never_reaches_ffmpeg(tmp_path, monkeypatch):
-    monkeypatch.setattr(ffmpeg, "Child", lambda *_, **__: pytest.fail("ffmpeg was started"))
+    monkeypatch.setattr(ffmpeg, "Request", lambda *_, **__: pytest.fail("FFmpeg has opened it"))
     for name, text in PLAYLISTS.items():
         path = tmp_path / f"{name}.mp4"
         path.write_text(text)
@@ -99,9 +99,8 @@ def test_only_plain_demuxers_and_files_are_open():
     from pathlib import Path
 
     for container in CONTAINERS:
-        arguments = ffmpeg.input_options(Path("-i.mp4"), container)
-        assert arguments[arguments.index("-protocol_whitelist") + 1] == "file"
-        assert arguments[arguments.index("-i") + 1] == f"file:{os.path.abspath('-i.mp4')}"
+        opened = ffmpeg.input_of(Path("-i.mp4"), container)
+        assert (opened.url, opened.options["protocol_whitelist"]) == (f"file:{os.path.abspath('-i.mp4')}", "file")
 
 
 NAMES = [
@@ -220,7 +219,6 @@ def test_the_size_found_while_decoding_is_checked_too(tmp_path, monkeypatch):
     path = encode(tmp_path / "a.mkv", pattern(3))
     stream = ffmpeg.probe(path)
     monkeypatch.setattr(pixels, "MAX_PIXELS", 100)
-    monkeypatch.setattr(frame_stream, "input_options", lambda path, *_: ["-f", "matroska", "-i", f"file:{path}"])
     with pytest.raises(InputError, match="32x24 pixels"):
         list(frame_stream.FrameStream(stream))
 
@@ -228,83 +226,51 @@ def test_the_size_found_while_decoding_is_checked_too(tmp_path, monkeypatch):
 # ------------------------------------------------------------------------------------------------ the child process
 
 
-def test_a_decoder_that_does_not_end_is_ended(tmp_path, monkeypatch):
-    path = encode(tmp_path / "a.mkv", pattern(3))
-    stream = ffmpeg.probe(path)
-    endless = (
-        "-f",
-        "lavfi",
-        "-i",
-        "testsrc=size=16x16",
-        "-vf",
-        "select=lt(n\\,20)",
-        "-c:v",
-        "pam",
-        "-f",
-        "image2pipe",
-        "pipe:1",
-    )
-    monkeypatch.setattr(
-        frame_stream.FrameStream,
-        "_command",
-        lambda self: [process.ffmpeg_path(), "-v", "error", "-re", *endless],
-    )
-    monkeypatch.setattr(decode, "cached_stream", lambda path, member: stream)
-    monkeypatch.setattr(frame_stream, "DECODE_SECONDS", 0.3)
-    before = time.monotonic()
-    with pytest.raises(InputError, match="no frame was decoded for 0 s"):
-        read(path)
-    assert time.monotonic() - before < 20
+def test_a_decoder_that_hangs_is_ended(tmp_path, monkeypatch):
+    stream = ffmpeg.probe(encode(tmp_path / "a.mkv", pattern(3)))
+    stream.path.unlink()
+    os.mkfifo(stream.path)  # which nobody writes
+    monkeypatch.setattr(frame_stream, "DECODE_SECONDS", 0.1)
+    with pytest.raises(InputError, match="a.mkv cannot be read: its decoder does not answer"):
+        list(frame_stream.FrameStream(stream))
 
 
 @pytest.mark.slow
-def test_leaving_early_ends_the_child_and_its_threads(tmp_path):
+def test_a_decoder_that_dies_gives_no_shortened_video(tmp_path):
+    frames = iter(reader := frame_stream.FrameStream(ffmpeg.probe(encode(tmp_path / "a.mkv", pattern(200, 64, 64)))))
+    next(frames)
+    reader.start().worker.process.kill()
+    with pytest.raises(InputError, match="crashed or was killed"):
+        list(frames)
+    assert len(read(tmp_path / "a.mkv")[0]) == 200
+
+
+@pytest.mark.slow
+def test_leaving_early_ends_the_worker_and_an_idle_one_ends_by_itself(tmp_path, monkeypatch):
     stream = ffmpeg.probe(encode(tmp_path / "a.mkv", pattern(200, 64, 64)))
-    threads = threading.active_count()
-    frames = iter(frame_stream.FrameStream(stream))
+    frames = iter(reader := frame_stream.FrameStream(stream))
     next(frames)
     frames.close()
-    for _ in range(100):
-        if threading.active_count() <= threads:
-            break
-        time.sleep(0.02)
-    assert threading.active_count() <= threads
+    assert reader.start().worker.process.poll() is not None
+    list(reader := frame_stream.FrameStream(stream, count=2))
+    monkeypatch.setattr(process, "IDLE_SECONDS", 0)
+    reader.start().worker.process.wait(20)
 
 
-def test_the_child_cannot_write_files_or_take_all_memory(tmp_path):
-    target = tmp_path / "written.bin"
-    source = ("-f", "lavfi", "-i", "testsrc=size=64x64:rate=500", "-t", "20", "-f", "rawvideo", f"file:{target}")
-    with process.Child([process.ffmpeg_path(), "-v", "error", *source], 60, memory=4 * 2**30) as child:
-        assert child.finish() != 0
-    assert not target.exists() or target.stat().st_size < 64 * 64 * 3 * 1000
-    huge = ("-f", "lavfi", "-i", "color=size=20000x20000", "-frames:v", "3", "-f", "null", "-")
-    with process.Child([process.ffmpeg_path(), "-v", "error", *huge], 60, memory=2**29) as child:
-        assert child.finish() != 0
+def test_the_worker_cannot_write_files_or_take_all_memory(tmp_path):
+    request = ffmpeg.probe(encode(tmp_path / "a.mkv", pattern(3))).request({"header": {}})
+    worker = psutil.Process(request.worker.process.pid)
+    assert (worker.rlimit(psutil.RLIMIT_FSIZE), worker.rlimit(psutil.RLIMIT_AS)) == ((0, 0), (4 * 2**30,) * 2)
+    assert len(list(request)) == 1
 
 
-@pytest.mark.slow
-def test_a_talkative_file_does_not_fill_memory():
-    log = process.Log()
-    log._take("[info]   Duration: N/A, bitrate: N/A")
-    for _ in range(10_000):
-        log._take("[mov @ 0x1] [error] broken")
-        log._take("[info]   Stream #0:0: Video: h264, yuv420p, 2x2")
-    assert len(log.errors) <= 100
-    assert len(log.streams) == 64
-
-
-@pytest.mark.slow
-def test_report_files_of_ffmpeg_are_not_written(tmp_path, monkeypatch):
-    monkeypatch.setenv("FFREPORT", f"file={tmp_path}/report.log:level=32")
-    path = encode_plain(tmp_path)
-    read(path)
-    assert not (tmp_path / "report.log").exists()
-
-
-def encode_plain(tmp_path):
-    with pytest.MonkeyPatch.context() as patch:
-        patch.delenv("FFREPORT")
-        return encode(tmp_path / "a.mkv", pattern(3))
+def test_nothing_in_the_working_directory_is_imported(tmp_path, monkeypatch):
+    path = encode(tmp_path / "a.mkv", pattern(3))
+    for name in ("av", "libav", "json"):
+        (tmp_path / f"{name}.py").write_text("raise SystemExit")
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(process, "_idle", collections.defaultdict(list))
+    assert len(read(path)[0]) == 3
 
 
 @pytest.mark.slow

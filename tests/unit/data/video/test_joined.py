@@ -73,8 +73,15 @@ def test_joined_recordings_have_the_frames_of_both(tmp_path, suffix, codec, seco
     (path := tmp_path / f"joined.{suffix}").write_bytes(b"".join(part.read_bytes() for part in parts))
     frames, meta = read_frames(entry(path), OPTIONS)
     assert np.array_equal(frames, np.concatenate([read_frames(entry(part), OPTIONS)[0] for part in parts]))
-    assert (meta.frames, meta.warnings) == (120, [])
-    assert frame_index(probe(path)) is None
+    assert meta.frames == 120
+    assert not any("damaged" in note for note in meta.warnings)
+    if "100" in second:  # the clock has gone on
+        stated = probe(parts[1]).start - probe(parts[0]).start
+        assert stated > 99
+        assert (meta.timestamps[60], meta.time_conflict) == (pytest.approx(stated), "")
+    elif "2.4" not in second:
+        assert "its clock restarts" in meta.time_conflict
+        assert frame_index(probe(path)) is None
 
 
 def test_the_headers_of_a_chained_stream_are_no_frames(tmp_path):

@@ -7,12 +7,12 @@ import subprocess
 import cv2
 import numpy as np
 import pytest
+from imageio_ffmpeg import get_ffmpeg_exe
 
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.decoding.containers import CONTAINERS, container_of
 from everypoint.data.video.decoding.decode import read_frames
 from everypoint.data.video.decoding.ffmpeg import probe
-from everypoint.data.video.decoding.process import ffmpeg_path
 from everypoint.data.video.reader import Reader
 from everypoint.data.video.sizes import source_sizes
 from everypoint.data.video.sources.discover import Entry, discover
@@ -102,7 +102,7 @@ def test_what_is_left_out_is_named_with_the_reason(tmp_path, caplog):
 def test_a_timecode_track_is_no_obstacle(tmp_path):
     """GoPro cameras, cameras for film and editing programs write one; ffmpeg then lists the streams as a group."""
     path = encode(tmp_path / "a.mov", pattern(6), "-timecode", "01:00:00:00", *EXACT["png.mov"])
-    listing = subprocess.run([ffmpeg_path(), "-i", str(path)], capture_output=True, text=True, check=False).stderr
+    listing = subprocess.run([get_ffmpeg_exe(), "-i", str(path)], capture_output=True, text=True, check=False).stderr
     assert "tmcd" in listing
     np.testing.assert_array_equal(read(path)[0], pattern(6))
 

@@ -127,7 +127,7 @@ def test_old_frames_and_the_decoder_are_freed_without_the_garbage_collector(clip
         assert sum(frame() is not None for frame in seen) <= 40
         del lazy
         assert seen[-1]() is None
-        assert started[0].start()[0].process.poll() is not None
+        assert started[0].start().worker.process.poll() is not None
     finally:
         gc.enable()
 

@@ -7,10 +7,10 @@ import threading
 
 import numpy as np
 import pytest
+from imageio_ffmpeg import get_ffmpeg_exe
 
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.decoding.decode import read_frames
-from everypoint.data.video.decoding.process import ffmpeg_path
 from everypoint.data.video.originals import originals_of, started
 from everypoint.data.video.sources.discover import discover
 from everypoint.errors import InputError
@@ -22,7 +22,7 @@ LUMA = np.array([0.299, 0.587, 0.114])
 @pytest.mark.parametrize("name", ["clip.mp4", "clip.mpg", "%02d.png"])
 def test_any_frames_in_use_are_read_again(tmp_path, name):
     command = ["-v", "error", "-f", "lavfi", "-i", "testsrc=s=96x64:d=1.6,scroll=h=0.02", "-g", "6"]
-    subprocess.run([ffmpeg_path(), *command, tmp_path / name], check=True)
+    subprocess.run([get_ffmpeg_exe(), *command, tmp_path / name], check=True)
     (entry,) = discover(tmp_path)
     whole, unshrunk = read_frames(entry, FramesOptions())
     assert originals_of(entry, unshrunk) is None

@@ -228,7 +228,7 @@ def test_indices_are_those_of_a_sequence(tmp_path):
 def test_closing_ends_ffmpeg_and_whoever_waits(tmp_path):
     video = Reader(entry(encode(tmp_path / "a.mp4", moving(400), *H264)), FramesOptions(), SMALL)
     video[0]
-    child = video._source._run._started[0]
+    child = video._source._run.start().worker
     video.close()
     child.process.wait(10)
     with pytest.raises(ValueError, match="closed"):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import struct
 
 import cv2
@@ -14,10 +13,9 @@ from everypoint.data.video import memory
 from everypoint.data.video.decoding import decode, ffmpeg
 from everypoint.data.video.decoding.decode import read_frames, stream_frames
 from everypoint.data.video.decoding.ffmpeg import probe
-from everypoint.data.video.decoding.process import ffmpeg_path
 from everypoint.data.video.sizes import source_sizes
 from everypoint.data.video.sources.discover import Entry
-from everypoint.errors import InputError, MissingPackageError, ResourceError
+from everypoint.errors import InputError, ResourceError
 from tests.unit.data.video.clips import encode, pattern, run
 
 AS_IS = FramesOptions(max_side=None, on_cut="ignore")
@@ -263,7 +261,7 @@ def test_too_many_frames_are_refused(tmp_path, monkeypatch):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("claimed", [1e14, 4e9, 1.0])  # ms: 1e12 and 40 million frames, and fewer than there are
+@pytest.mark.parametrize("claimed", [1e12, 4e9, 1.0])  # ms: 1e10 and 40 million frames, and fewer than there are
 def test_a_wrong_duration_in_the_header_changes_nothing(tmp_path, claimed):
     path = encode(tmp_path / "a.mkv", FRAMES)
     data, field = path.read_bytes(), b"\x44\x89\x88"  # Matroska's Duration: a float of 8 bytes
@@ -413,19 +411,3 @@ def test_cuts_are_found_and_said(tmp_path):
     _, meta = read(path, FramesOptions(on_cut="split", start=2, stride=2))
     assert (meta.cuts, meta.warnings) == ([2], [])
     assert read(path, FramesOptions(on_cut="ignore"))[1].cuts == []
-
-
-@pytest.mark.skipif(not shutil.which("ffmpeg"), reason="the system has no ffmpeg of its own")
-def test_the_ffmpeg_of_the_system_gives_the_same_frames(tmp_path, monkeypatch):
-    path = encode(tmp_path / "a.mkv", pattern(6, 48, 64), *EXACT["ffv1.mkv"])
-    monkeypatch.setenv("IMAGEIO_FFMPEG_EXE", shutil.which("ffmpeg"))
-    np.testing.assert_array_equal(read(path)[0], pattern(6, 48, 64))
-
-
-def test_an_ffmpeg_that_lacks_an_option_is_blamed_instead_of_the_video(tmp_path, monkeypatch):
-    path, old = encode(tmp_path / "a.mkv", pattern(6, 48, 64), *EXACT["ffv1.mkv"]), tmp_path / "ffmpeg"
-    old.write_text(f'#!/bin/bash\nexec "{ffmpeg_path()}" "${{@/fps_mode/unknown}}"\n')
-    old.chmod(0o755)
-    monkeypatch.setenv("IMAGEIO_FFMPEG_EXE", str(old))
-    with pytest.raises(MissingPackageError, match="too old.*5.1 or newer"):
-        read(path)

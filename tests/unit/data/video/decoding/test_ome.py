@@ -5,11 +5,10 @@ import pytest
 from PIL import Image
 
 from everypoint.config.sections import FramesOptions
-from everypoint.data.video.decoding import tiff
 from everypoint.data.video.decoding.decode import read_frames
-from everypoint.data.video.sources.corrections import order_mark
 from everypoint.data.video.sources.discover import discover, only_entry
 from everypoint.data.video.sources.recording import joined_entry
+from everypoint.errors import InputError
 
 MOMENTS = 8
 SCHEMA = "http://www.openmicroscopy.org/Schemas/OME/2016-06"
@@ -51,7 +50,6 @@ def read(entry):
 def test_each_file_gives_the_first_channel_and_all_join_in_the_order_of_time(tmp_path, caplog, metadata):
     files = split(tmp_path, [5, 11], metadata)
     assert [read(only_entry(file))[0] for file in files] == [[0, 10, 20], [30, 40, 50], [60, 70]]
-    assert all(order_mark(only_entry(file)) for file in files)
     discover(tmp_path)
     assert f"--join {' '.join(map(str, files))}`" in caplog.text
     levels, meta = read(joined_entry(files))
@@ -59,29 +57,29 @@ def test_each_file_gives_the_first_channel_and_all_join_in_the_order_of_time(tmp
     assert read(joined_entry(files[::2]))[1].timestamps == [0, 2, 4, 12, 14]
 
 
-def test_a_file_is_found_by_its_uuid_and_gets_a_warning_without_its_metadata(tmp_path):
+def test_a_file_is_found_by_its_uuid_and_is_refused_without_its_metadata(tmp_path):
     first, second = split(tmp_path, [5], "run.ome.tif")
     second = second.rename(tmp_path / "renamed.tif")
     assert read(only_entry(second))[0] == [30, 40, 50, 60, 70]
     first.unlink()
-    (note,) = tiff.notes_of(second.rename(tmp_path / "alone.tif"))
-    assert "described in run.ome.tif, which is missing" in note
+    with pytest.raises(InputError, match="described in run.ome.tif, which is missing"):
+        read(only_entry(second))
 
 
 def test_pages_beyond_the_declared_moments_are_frames_too(tmp_path):
     planes = [(t, c) for t in range(MOMENTS + 2) for c in range(2)]
     entry = only_entry(save(tmp_path / "a.ome.tif", planes, ROOT.format("a", IMAGE.format("XYCZT", "<TiffData/>"))))
-    assert (read(entry)[0], order_mark(entry)) == (list(range(0, 100, 10)), "")
+    assert read(entry)[0] == list(range(0, 100, 10))
 
 
 @pytest.mark.parametrize(
-    ("order", "planes", "is_corrected"),
+    ("order", "planes"),
     [
-        ("XYCZT", INTERLEAVED, False),
-        ("XYCZT", INTERLEAVED[:-1], True),  # stopped within a moment
-        ("XYZTC", sorted(INTERLEAVED, key=lambda plane: plane[1]), True),
+        ("XYCZT", INTERLEAVED),
+        ("XYCZT", INTERLEAVED[:-1]),  # stopped within a moment
+        ("XYZTC", sorted(INTERLEAVED, key=lambda plane: plane[1])),
     ],
 )
-def test_a_single_file_follows_its_order_of_dimensions(tmp_path, order, planes, is_corrected):
+def test_a_single_file_follows_its_order_of_dimensions(tmp_path, order, planes):
     entry = only_entry(save(tmp_path / "a.ome.tif", planes, ROOT.format("a", IMAGE.format(order, "<TiffData/>"))))
-    assert (read(entry)[0], bool(order_mark(entry))) == (list(range(0, 80, 10)), is_corrected)
+    assert read(entry)[0] == list(range(0, 80, 10))

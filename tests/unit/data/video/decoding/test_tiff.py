@@ -5,11 +5,12 @@ from __future__ import annotations
 import cv2
 import numpy as np
 import pytest
+import tifffile
 from PIL import Image
 
 from everypoint.config.sections import FramesOptions
-from everypoint.data.video.decoding import stills
 from everypoint.data.video.decoding.decode import read_frames
+from everypoint.data.video.decoding.images import channels, to_rgb8
 from everypoint.data.video.decoding.tiff import is_stack, pages_of
 from everypoint.data.video.reader import Reader
 from everypoint.data.video.sizes import Size, source_sizes
@@ -48,14 +49,31 @@ def test_each_page_is_a_frame(tmp_path, kind):
     assert source_sizes([entry(path)]) == {"v": Size(12, 24, 32)}
 
 
-def test_pages_are_read_in_any_order(tmp_path, monkeypatch):
-    path = stack(tmp_path / "a.tif", KINDS["colour"][0])
-    for largest in (stills.LARGEST, 0):  # 0: as a file that is too large for OpenCV to decode from memory
-        monkeypatch.setattr(stills, "LARGEST", largest)
-        video = Reader(entry(path), FramesOptions(start=1, stride=2, on_cut="ignore"))
-        for t in (5, 0, 3):
-            np.testing.assert_array_equal(video[t], FRAMES[1 + 2 * t])
-        video.close()
+def test_pages_are_read_in_any_order(tmp_path):
+    video = Reader(entry(stack(tmp_path / "a.tif", KINDS["colour"][0])), FramesOptions(start=1, stride=2))
+    for t in (5, 0, 3):
+        np.testing.assert_array_equal(video[t], FRAMES[1 + 2 * t])
+    video.close()
+
+
+GREY = FRAMES[..., 0]
+LAYOUTS = {
+    "palette": (GREY, {"photometric": "palette", "colormap": np.arange(768, dtype="u2").reshape(3, 256) * 85}),
+    "white is zero": (GREY, {"photometric": "miniswhite"}),
+    "one bit": (GREY > 128, {"photometric": "minisblack"}),
+    "12 bits": (GREY.astype("u2") * 16, {"bitspersample": 12}),
+    "planes": (FRAMES.transpose(0, 3, 1, 2), {"photometric": "rgb", "planarconfig": "separate"}),
+    "tiles": (FRAMES, {"tile": (16, 16), "compression": "zlib", "predictor": True}),
+    "turned": (FRAMES, {"extratags": [(274, "H", 1, 6, False)]}),
+}
+
+
+@pytest.mark.slow_repeats
+@pytest.mark.parametrize("layout", LAYOUTS)
+def test_pages_look_as_opencv_shows_them(tmp_path, layout):
+    tifffile.imwrite(path := tmp_path / "a.tif", LAYOUTS[layout][0], **LAYOUTS[layout][1])
+    expected = [to_rgb8(channels(page, "")) for page in cv2.imreadmulti(str(path), flags=cv2.IMREAD_UNCHANGED)[1]]
+    np.testing.assert_array_equal(read_frames(entry(path), AS_IS)[0], expected)
 
 
 def test_a_folder_of_stacks_is_a_folder_of_videos(tmp_path):
@@ -109,7 +127,6 @@ def test_images_that_only_imagej_finds_are_refused(tmp_path):
         ("images=12\nslices=12", range(12)),  # a sequence that was imported into ImageJ
         ("images=12\nchannels=2\nframes=6\nhyperstack=true", range(0, 12, 2)),
         ("images=12\nchannels=2\nslices=3\nframes=2\nhyperstack=true", range(0, 12, 6)),
-        ("images=12\nchannels=5\nframes=3", range(12)),  # does not fit the pages
     ],
 )
 def test_colours_and_planes_of_a_microscope_are_not_taken_for_time(tmp_path, described, chosen):
@@ -120,6 +137,12 @@ def test_colours_and_planes_of_a_microscope_are_not_taken_for_time(tmp_path, des
     np.testing.assert_array_equal(read_frames(found, AS_IS)[0], FRAMES[list(chosen)])
 
 
+def test_pages_that_do_not_fit_their_channels_are_refused(tmp_path):
+    tifffile.imwrite(tmp_path / "a.tif", FRAMES, description="ImageJ=1.53t\nchannels=5\nframes=3\n", metadata=None)
+    with pytest.raises(InputError, match="12 pages are no multiple of the 5 channels"):
+        read_frames(entry(tmp_path / "a.tif"), AS_IS)
+
+
 def test_damaged_stacks_end_with_a_sentence(tmp_path):
     path = stack(tmp_path / "a.tif", KINDS["grey"][0])
     data = path.read_bytes()
@@ -127,11 +150,13 @@ def test_damaged_stacks_end_with_a_sentence(tmp_path):
     with pytest.raises(InputError, match="not a readable TIFF"):
         read_frames(entry(path), AS_IS)
     ring = bytearray(data)  # the second page leads to itself
-    second = int.from_bytes(pages_of(stack(path, KINDS["grey"][0]))[1].link, "little")
+    with tifffile.TiffFile(stack(path, KINDS["grey"][0])) as file:
+        second = file.pages[1].offset
     entries = int.from_bytes(data[second : second + 2], "little")
     ring[second + 2 + 12 * entries : second + 6 + 12 * entries] = second.to_bytes(4, "little")
     path.write_bytes(ring)
-    assert len(pages_of(path)) == 2
+    with pytest.raises(InputError, match="it is damaged"):
+        pages_of(path)
 
 
 def test_a_stack_can_have_a_file_of_points(tmp_path):

@@ -147,10 +147,11 @@ def test_any_changed_image_of_a_series_changes_its_identity(tmp_path):
     assert make_plan({"videos": str(tmp_path)}, "test").videos.source_content("rig-1") != before
 
 
-def test_names_that_may_or_may_not_be_series_cause_a_warning(tmp_path):
+def test_names_that_may_or_may_not_be_series_are_refused(tmp_path):
     entry = only_entry(files(tmp_path, *(f"part{k}_{t}.png" for k in (1, 2) for t in range(6))))
-    assert levels(entry) == list(range(12))
-    assert "may form 2 series" in read_frames(entry, AS_IS)[1].warnings[0]
+    with pytest.raises(InputError, match=r"may form 2 series.*frames\.clock to none"):
+        levels(entry)
+    assert levels(entry.with_clock("none")) == list(range(12))
 
 
 # ----------------------------------------------------------------------------------------------- decimal times

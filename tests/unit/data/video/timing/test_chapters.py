@@ -15,6 +15,7 @@ from everypoint.base.artifacts.rates import played
 from everypoint.base.artifacts.stored_tracks import save_tracks_csv
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.decoding.decode import read_frames
+from everypoint.data.video.decoding.joined import may_overlap
 from everypoint.data.video.lazy import LazyFrames
 from everypoint.data.video.reader import Reader
 from everypoint.data.video.sources.discover import Entry, discover
@@ -53,6 +54,7 @@ def parts(tmp_path_factory):
     [
         ("GX010042.MP4", "GX020042.MP4", "GX010043.MP4"),
         ("GOPR0042.MP4", "GP010042.MP4", "GP020042.MP4"),
+        ("GHAA0001.MP4", "GHAA0002.MP4", "GHAB0001.MP4"),
         ("DJI_0007_001.MP4", "DJI_0007_002.MP4"),
         ("part9.avi", "part10.avi"),
         ("run.ome.tif", "run_1.ome.tif", "run_10.ome.tif"),
@@ -92,7 +94,7 @@ def test_chapters_stay_separate_videos_and_get_advice(tmp_path, caplog, monkeypa
     monkeypatch.chdir(tmp_path)
     names = "GX010042.MP4", "GX020042.MP4", "GX010043.MP4", "DJI_0001.MP4", "DJI_0002.MP4", "DJI_0003.MP4"
     touched(tmp_path, *names)
-    monkeypatch.setattr("everypoint.data.video.timing.chapters.FULL_BYTES", range(9, 99))
+    monkeypatch.setattr("everypoint.data.video.timing.chapters.FULL_BYTES", 9)
     os.truncate("DJI_0002.MP4", 10)
     assert len(discover(Path())) == 6
     advice = [message.partition("`--join ")[2].partition("`")[0] for message in caplog.messages]
@@ -141,11 +143,18 @@ def test_the_segments_of_ffmpeg_are_the_whole_video_and_a_missing_one_is_a_gap(t
         (("20240503_170400", "20240503_170402"), None, 0, ""),
         (("20240503_170400", "20240503_170403"), None, 0, ""),
         (("20240503_170450", "20240503_170510"), None, 18, "by their names"),
-        (("a", "b"), ("00:00", "00:12"), 10, "by their creation times"),
+        (
+            ("a", "b"),
+            ("00:00", "00:12"),
+            0,
+            "withheld, because 10 s pass between a.mp4 and b.mp4 by their creation times",
+        ),
+        (("20240503_170510", "20240503_170450"), None, 0, "withheld, because 20240503_170510.mp4 and"),
+        (("20240331_015958", "20240331_030000"), None, 0, ""),  # summer time begins
         (("a", "b"), ("00:00", "00:00"), 0, ""),
         (("a", "b"), ("00:02", "00:07"), 0, ""),  # the ends of the files
         (("GX010042", "GX020042"), ("00:00", "20:00"), 0, ""),  # a time-lapse
-        (("GX010042", "GX030042"), ("00:00", "00:00"), 2, "a chapter is missing"),
+        (("GX010042", "GX030042"), ("00:00", "00:00"), 0, "withheld, because the chapters"),
     ],
 )
 def test_a_gap_between_files_stays_in_the_times(tmp_path, names, created, gap, says):
@@ -157,7 +166,40 @@ def test_a_gap_between_files_stays_in_the_times(tmp_path, names, created, gap, s
     meta = read(entry := joined_entry(files))[1]
     assert (meta.timestamps[20], meta.fps, len(meta.warnings)) == (2 + gap, 10, bool(says))
     assert says in "".join(meta.warnings)
-    assert read(entry.with_clock("none"))[1].timestamps[20] == 2
+    assert ((seamless := read(entry.with_clock("none"))[1]).timestamps[20], seamless.warnings) == (2, [])
+    if "creation times" in says:
+        assert read(entry.with_clock("exif"))[1].timestamps[20] == 12
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("overlap", [3, 10, 20])
+def test_frames_that_the_next_file_repeats_count_once(tmp_path, overlap):
+    frames = sliding(80, 1)[:, :96, :128]
+    files = [
+        encode(tmp_path / f"20240503_17040{n}.mp4", part, *H264)
+        for n, part in ((0, frames[: 40 + overlap]), (4, frames[40:]))
+    ]
+    found, meta = read(entry := joined_entry(files))
+    assert np.abs(found.astype(int) - frames).mean(axis=(1, 2, 3)).max() < 8  # H.264 is lossy
+    np.testing.assert_allclose(meta.timestamps, np.arange(80) / 10)
+    assert (meta.file_starts, meta.warnings) == ([0, 40], [])
+    assert may_overlap(entry)  # so models of all its frames are fitted again
+    assert not may_overlap(entry.with_clock("none"))
+    np.testing.assert_array_equal(LazyFrames(entry, meta)[39:42], found[39:42])
+
+
+@pytest.mark.slow
+def test_an_overlap_that_the_pictures_do_not_show_is_refused(tmp_path):
+    files = [encode(tmp_path / f"20240503_17040{n}.mp4", pattern(60, seed=n), *H264) for n in (0, 3)]
+    with pytest.raises(InputError, match="overlap by 3 s by their names, but their pictures do not tell where"):
+        read(joined_entry(files))
+
+
+def test_looping_videos_and_large_files_get_advice(tmp_path, caplog):
+    files = touched(tmp_path, "GHAA0001.MP4", "GHAA0002.MP4", "DJI_0001.MP4", "DJI_0002.MP4")
+    os.truncate(files[2], 17_180_000_000)
+    discover(tmp_path)
+    assert caplog.text.count("are parts of one recording") == 2
 
 
 @pytest.mark.slow

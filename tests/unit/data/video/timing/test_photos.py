@@ -16,7 +16,6 @@ from everypoint.config.sections import FramesOptions
 from everypoint.data.video.decoding.decode import read_frames
 from everypoint.data.video.frame_names import FrameNames
 from everypoint.data.video.paths import in_order
-from everypoint.data.video.sources.corrections import had_wrong_intervals, order_mark
 from everypoint.data.video.sources.discover import only_entry
 from everypoint.data.video.timing.photos import in_time, photos_in
 from everypoint.errors import InputError
@@ -108,14 +107,15 @@ def test_clocks_in_names_give_the_true_order_and_times_or_a_message(scheme):
         (seconds, start), first = drawn_times(draw, max(1, resolution)), draw.choice([1, 4321, 9990])
         stems = [name(at, (first + n - 1) % 9999 + 1) for n, at in enumerate(after(seconds, start))]
         photos = read(stems)
-        if photos.notes:
-            assert "frames.clock" in photos.notes[0]
+        if photos.notes or photos.conflict:
+            assert "frames.clock" in (photos.conflict or photos.notes[0])
             if scheme in DATE_ORDERS:
                 assert stems_of(read(stems, DATE_ORDERS[scheme])) == stems
             continue
         silent += 1
         assert stems_of(photos) == stems
-        assert photos.times == pytest.approx(seconds, abs=resolution), stems
+        counts_from_zero = all(stem.endswith(f"_{t:06d}") for t, stem in enumerate(stems))  # its rate is then assumed
+        assert photos.times == (None if counts_from_zero else pytest.approx(seconds, abs=resolution)), stems
     assert silent >= (3 if scheme in DATE_ORDERS else 18)
 
 
@@ -167,7 +167,6 @@ def test_a_clock_of_whole_seconds_does_not_make_an_even_series_uneven(interval):
 def test_digits_after_a_date_may_count_or_begin_at_midnight():
     stems = [f"2024-05-03_{n:06d}" for n in range(4)]
     assert (read(stems).times, read(stems, "names").times) == (None, [0, 1, 2, 3])
-    assert "set frames.clock to names" in read(stems).notes[0]
 
 
 def test_a_doubtful_wrap_names_the_option_that_chooses_it():
@@ -179,7 +178,7 @@ def test_a_doubtful_wrap_names_the_option_that_chooses_it():
 def test_steps_that_may_be_rounded_or_real_get_a_message():
     stems = [f"{at:%Y%m%d_%H%M%S}" for at in after([0, 1, 3, 4, 6, 7, 9])]
     assert "are read as a rounded 1.5 s; to take them literally, set frames.clock to names" in read(stems).notes[0]
-    assert read(stems, "names")[2:] == ([0, 1, 3, 4, 6, 7, 9], "file names", [])
+    assert read(stems, "names")[2:] == ([0, 1, 3, 4, 6, 7, 9], "file names", [], "")
 
 
 def test_the_start_of_a_session_is_no_time_of_its_photos():
@@ -192,33 +191,74 @@ def test_times_without_a_date_may_pass_midnight():
     stems = [f"{at:%H%M%S}" for at in after(range(0, 200, 10), datetime.datetime(2024, 5, 3, 23, 58))]
     photos = read(stems)
     assert (stems_of(photos), photos.times) == (stems, list(range(0, 200, 10)))
-    assert "pass midnight" in photos.notes[0]
     assert stems_of(read(stems, "none")) == sorted(stems)
 
 
 def test_an_ambiguous_date_names_both_readings_and_the_option_chooses():
     stems = ["01-02-2024", "02-02-2024", "03-02-2024"]
-    assert "read as day-month" in (photos := read(stems)).notes[0]
-    assert "set frames.clock to month-day" in photos.notes[0]
-    assert photos.times == [0, 86400, 2 * 86400]
-    assert read(stems, "month-day")[2:] == ([0, 31 * 86400, 60 * 86400], "file names", [])
+    assert "set frames.clock to day-month or month-day" in read(stems).conflict
+    assert read(stems, "day-month")[2:] == ([0, 86400, 2 * 86400], "file names", [], "")
+    assert read(stems, "month-day")[2:] == ([0, 31 * 86400, 60 * 86400], "file names", [], "")
 
 
 def test_a_clock_that_is_set_back_yields_to_the_counter_unless_it_has_its_zone(tmp_path):
-    stems, moments = [f"IMG_{n:04d}" for n in range(1, 5)], after([0, 600, 1200 - 3600, 1800 - 3600])
+    stems, moments = [f"IMG_{n:04d}" for n in range(1, 5)], after([0, 600, 1200 - 7200, 1800 - 7200])
     photos = photos_in(folder := shoot(tmp_path / "local", stems, moments))
     assert (stems_of(photos), photos.times) == (stems, None)
-    assert "IMG_0002.jpg comes before IMG_0003.jpg by its name, but after it by the time in EXIF" in photos.notes[0]
+    assert "IMG_0002.jpg comes before IMG_0003.jpg by its number, but after it by the time in EXIF" in photos.conflict
     assert stems_of(photos_in(folder, "exif")) == stems[2:] + stems[:2]
-    zoned = photos_in(shoot(tmp_path / "zoned", stems, moments, ["+02:00"] * 2 + ["+01:00"] * 2))
+    zoned = photos_in(shoot(tmp_path / "zoned", stems, moments, ["+02:00"] * 2 + ["+00:00"] * 2))
     assert (zoned.times, zoned.notes) == ([0, 600, 1200, 1800], [])
+
+
+@pytest.mark.parametrize(
+    ("start", "leap", "pause"),
+    [
+        ("2024-10-27 02:20", -3600, 0),
+        ("2024-03-31 01:20", 3600, 0),
+        ("2024-03-10 01:20", 3600, 0),
+        ("2024-06-12 01:20", 0, 3600),
+    ],
+)
+def test_summer_time_is_undone_and_a_pause_of_an_hour_stays(tmp_path, start, leap, pause):
+    true = 600 * np.arange(10) + pause * (np.arange(10) >= 4)
+    shown = after(true + leap * (np.arange(10) >= 4), datetime.datetime.fromisoformat(start))
+    counted, named = (
+        [f"IMG_{n:04d}" for n in range(101, 111)],
+        [f"{at:%Y%m%d_%H%M%S}_{n:04d}" for n, at in enumerate(shown)],
+    )
+    for stems, photos in ((counted, photos_in(shoot(tmp_path / "a", counted, shown))), (named, read(named))):
+        assert (stems_of(photos), photos.times, photos.conflict) == (stems, true.tolist(), "")
+
+
+@pytest.mark.parametrize(
+    "scheme", ["%m%d_%H%M%S", "%m-%d_%H-%M", "%d.%m %H.%M.%S", "%b%d_%H%M", "%m%d%H%M", "cam_%m%d%H%M%S"]
+)
+@pytest.mark.parametrize("start", ["2024-05-03 21:10", "2024-05-31 21:10", "2024-12-31 21:10"])
+def test_names_without_a_year_have_true_times(scheme, start):
+    stems = [at.strftime(scheme) for at in after(1200 * np.arange(20), datetime.datetime.fromisoformat(start))]
+    photos = read(stems)
+    assert (stems_of(photos), photos.times, photos.conflict) == (stems, list(range(0, 24000, 1200)), "")
+
+
+@pytest.mark.parametrize("scheme", ["%m%d", "%m-%d", "%d%m"])
+def test_daily_photos_without_a_year_have_no_gap_at_the_end_of_a_month(scheme):
+    stems = [at.strftime(scheme) for at in after(86400 * np.arange(90), datetime.datetime(2024, 4, 20))]
+    photos = read(stems)
+    assert (stems_of(photos), set(np.diff(photos.times))) == (stems, {86400})
+
+
+def test_blanks_before_a_fraction_are_zeros(tmp_path):
+    for t, fraction in enumerate([1020, 980, 1050, 940]):
+        (tags := Image.Exif()).get_ifd(0x8769).update({36867: f"2024:05:03 17:04:0{t}", 37521: f"{fraction:4d}"})
+        Image.new("RGB", (8, 8)).save(tmp_path / f"G025623{t}.JPG", exif=tags)
+    np.testing.assert_allclose(photos_in(tmp_path).times, [0, 0.996, 2.003, 2.992], atol=0.001)
 
 
 def test_exif_orders_names_without_a_counter_and_needs_all_photos(tmp_path):
     stems = ["f3a9", "0b7c", "d41d"]
     photos = photos_in(folder := shoot(tmp_path / "a", stems, after([0, 0.25, 0.75])))
     assert (stems_of(photos), photos.times) == (stems, [0, 0.25, 0.75])
-    assert "frames.clock to names" in photos.notes[0]
     assert photos_in(folder, "names").times is None
     shoot(folder, ["e5"], [None])
     assert "e5.jpg has no capture time" in photos_in(folder).notes[0]
@@ -228,7 +268,7 @@ def test_exif_orders_names_without_a_counter_and_needs_all_photos(tmp_path):
 
 def test_names_and_exif_with_other_intervals_get_a_message(tmp_path):
     folder = shoot(tmp_path / "a", [f"{at:%Y%m%d_%H%M%S}" for at in after([0, 1, 2])], after([0, 60, 120]))
-    assert "is 2 s after 20240503_170400.jpg by its name, but 120 s by EXIF" in photos_in(folder).notes[0]
+    assert "is 2 s after 20240503_170400.jpg by its name, but 120 s by EXIF" in photos_in(folder).conflict
 
 
 @pytest.mark.parametrize("suffix", [".png", ".webp", ".tif"])
@@ -237,21 +277,6 @@ def test_other_formats_have_capture_times_too(tmp_path, suffix):
         (tags := Image.Exif()).get_ifd(0x8769)[36867] = f"{at:%Y:%m:%d %H:%M:%S}"
         Image.new("RGB", (8, 8)).save(tmp_path / f"{number}{suffix}", exif=tags.tobytes())
     assert photos_in(tmp_path).times == [0, 7, 9]
-
-
-@pytest.mark.parametrize(
-    ("stems", "seconds", "wrong"),
-    [
-        (["a1", "a2", "a3", "a4"], [0, 5, 10, 15], (False, False)),
-        (["a1", "a2", "a4", "a5"], [0, 5, 15, 20], (False, False)),
-        (["a1", "a2", "a3", "a4"], [0, 5, 10, 90], (False, True)),
-        (["a9998", "a9999", "a0001", "a0002"], [0, 5, 10, 15], (True, False)),
-        ([f"20240503_{n}" for n in (170440, 170450, 170500, 170510, 170520, 170530, 170540)], None, (False, True)),
-    ],
-)
-def test_only_misread_folders_are_corrected(tmp_path, stems, seconds, wrong):
-    entry = only_entry(shoot(tmp_path / "a", stems, after(seconds) if seconds else [None] * len(stems)))
-    assert (bool(order_mark(entry)), had_wrong_intervals(entry)) == wrong
 
 
 def test_frames_have_the_names_and_times_of_their_photos(tmp_path):

@@ -2,20 +2,19 @@
 
 from __future__ import annotations
 
-import logging
 import os
+import shutil
 import struct
 import subprocess
 
 import numpy as np
 import pytest
+from imageio_ffmpeg import get_ffmpeg_exe
 
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.decoding.decode import read_frames
-from everypoint.data.video.decoding.process import ffmpeg_path
 from everypoint.data.video.sources.discover import Entry
-from everypoint.data.video.writing import encode as encoding
-from everypoint.data.video.writing.encode import write_as_played, write_mp4
+from everypoint.data.video.writing.encode import write_as_played, write_live, write_mp4
 from everypoint.errors import InputError, ResourceError
 from tests.unit.data.video.decoding.test_decode import smooth
 
@@ -28,7 +27,7 @@ def read(path):
 
 def described(path):
     return subprocess.run(
-        [ffmpeg_path(), "-hide_banner", "-i", str(path)], capture_output=True, check=False
+        [get_ffmpeg_exe(), "-hide_banner", "-i", str(path)], capture_output=True, check=False
     ).stderr.decode()
 
 
@@ -103,23 +102,23 @@ def test_a_failure_leaves_what_was_there(tmp_path):
     assert os.listdir(tmp_path) == ["a.mp4"]
 
 
-@pytest.mark.slow
-def test_ffmpegs_own_words_are_the_reason(tmp_path, monkeypatch):
-    monkeypatch.setattr(encoding, "_codec", lambda *_: ["-c:v", "no-such-encoder"])
-    with pytest.raises(ResourceError, match="cannot write the video .*a.mp4.*") as caught:
-        write_mp4(tmp_path / "a.mp4", smooth(200), 25)
-    assert "encoder" in str(caught.value).lower() or "output" in str(caught.value).lower()
-    assert "\n" not in str(caught.value)
+def test_an_encoder_that_fails_is_one_sentence(tmp_path):
+    with pytest.raises(ResourceError, match=r"cannot write the video .*a\.mp4: [^\n]+$"):
+        write_mp4(tmp_path / "a.mp4", smooth(3), 25, effort="no such preset")
     assert os.listdir(tmp_path) == []
 
 
-def test_without_libx264_there_is_a_video_and_a_warning(tmp_path, monkeypatch, caplog):
-    monkeypatch.setattr(encoding, "encoders", lambda: frozenset({"mpeg4"}))
-    with caplog.at_level(logging.WARNING):
-        write_mp4(tmp_path / "a.mp4", smooth(3), 25)
-    assert "Video: mpeg4" in described(tmp_path / "a.mp4")
-    assert "libx264" in caplog.text
-    assert len(read(tmp_path / "a.mp4")[0]) == 3
+@pytest.mark.slow
+def test_a_live_video_is_readable_while_it_grows(tmp_path):
+    def frames():
+        yield from ((frame, t / 10) for t, frame in enumerate(smooth(35)))
+        shutil.copy(tmp_path / "a.mp4", tmp_path / "killed.mp4")
+
+    write_live(tmp_path / "a.mp4", frames(), (48, 64), 10)
+    (whole, meta), (rest, early) = read(tmp_path / "a.mp4"), read(tmp_path / "killed.mp4")
+    np.testing.assert_allclose(meta.timestamps, np.arange(35) / 10)
+    np.testing.assert_array_equal(rest, whole[:30])
+    assert meta.warnings == early.warnings == []
 
 
 def test_transparency_needs_a_format_that_has_it(tmp_path):
@@ -131,10 +130,6 @@ def test_uneven_times_do_not_raise_the_level_of_h264(tmp_path):
     write_as_played(tmp_path / "a.mp4", np.zeros((3, 720, 1280, 3), np.uint8), 1, {"times": [0, 0.0413, 0.1797]})
     data = (tmp_path / "a.mp4").read_bytes()
     assert data[data.index(b"avcC") + 7] == 31  # 720p at up to 30 frames per second
-
-
-def test_the_list_of_encoders():
-    assert {"libx264", "mpeg4"} <= encoding.encoders()
 
 
 SMALL, WIDE = np.zeros((4, 4, 3), np.uint8), np.zeros((4, 6, 3), np.uint8)

@@ -88,7 +88,7 @@ def test_the_password_is_in_no_error_and_no_command_line(tmp_path, monkeypatch, 
         unescaped = f"{kind.scheme}://{USER}:{PASSWORD}@127.0.0.1:{server.port}/"
         with contextlib.closing((source := NetworkSource(unescaped)).frames()) as frames:
             *_, before, last = itertools.islice(frames, 12)
-            assert "s3cret" not in str(psutil.Process(source._feed._child.process.pid).cmdline())
+            assert "s3cret" not in str(psutil.Process(source._feed._request.worker.process.pid).cmdline())
     assert "s3cret" not in "".join(traceback.format_exception(refusal.value))
     if kind is RtspCamera:  # the frames came all at once, but have the camera's times
         assert (last.seconds - before.seconds, source.fps) == pytest.approx((1 / FPS, FPS), abs=1e-5)
