@@ -94,7 +94,6 @@ def test_track_fits_any_preset_and_leaves_nothing_behind(name, tmp_path, monkeyp
     steps = 100 if name == "omnimotion-fast" else 20  # after 20, its field still moves all points with the square
     options = small(name, steps)
     monkeypatch.setattr("everypoint.config.variants.load_preset", lambda name, *_: load_preset(name, {name: options}))
-    monkeypatch.setattr("everypoint.motion.training.camera.ADJUSTMENT_STEPS", 20)
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     threads = torch.get_num_threads()
     queries = made.random_queries(60, 4)
@@ -144,8 +143,7 @@ def test_the_file_of_tracks_beside_a_video_is_found_as_in_the_workflow(tmp_path)
 
 
 @pytest.mark.slow
-def test_matches_of_a_sparse_source_teach_too(tmp_path, monkeypatch):
-    monkeypatch.setattr("everypoint.motion.training.camera.ADJUSTMENT_STEPS", 20)
+def test_matches_of_a_sparse_source_teach_too(tmp_path):
     true = made.exact_tracks(count=300)
     np.savez(tmp_path / "given.npz", tracks=true.xy.swapaxes(0, 1), visibility=true.visible.T)
     options = {

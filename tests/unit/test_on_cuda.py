@@ -38,7 +38,6 @@ from everypoint.errors import ResourceError
 from everypoint.motion.files import save_model
 from everypoint.motion.inputs.long_tracks.chained import chained_tracks
 from everypoint.motion.inputs.sources.base import SparseVideo
-from everypoint.motion.training import camera
 from everypoint.motion.training.pictures import Pictures
 from everypoint.pipeline.jobs.device import prepare
 from everypoint.pipeline.pips_training.train_data import Samples, batches
@@ -67,11 +66,6 @@ from tests.unit.trackers.worlds import constant_store
 FRAMES = shifted_texture(6, SIZE, (1, 0))
 QUERIES = np.array([[0, 10.0, 8.0], [0, 20.5, 12.25], [2, 33.0, 20.0]], np.float32)
 small = depth_networks.small  # depth networks with a few channels
-
-
-@pytest.fixture
-def quick_camera(monkeypatch):
-    monkeypatch.setattr(camera, "ADJUSTMENT_STEPS", 20)
 
 
 Work = Callable[[Any], Any]  # from a device to arrays
@@ -304,7 +298,7 @@ def test_long_tracks_by_raft(tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", MODELS)
-def test_motion_models(name, tmp_path, caplog, quick_camera):
+def test_motion_models(name, tmp_path, caplog):
     """Steps with every loss, with their backward pass; the held-out error; the tracks. Graphs fail here, once."""
     flows = constant_store(tmp_path / "flow", len(FRAMES), SIZE, (1, 0))
 

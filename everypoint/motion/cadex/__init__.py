@@ -1,7 +1,7 @@
 """CaDeX++: Song et al., Track Everything Everywhere Fast and Robustly, ECCV 2024 (arXiv 2403.17931).
 
 3.2  local feature grids                        features.Plane, features.FractionGrid, bijection.CadexBijection
-     the piecewise-linear coupling              monotone.MonotonePiecewiseLinear; faster forms in fused and loops
+     the piecewise-linear coupling              monotone.piecewise_linear; compiled for a CPU in loops
 3.3  lifting a pixel by its depth map D_i       model.CadexModel
      depth consistency, |z_j - D_j(p_j)|        losses.depth_agreement
      regularisation, |grad D - grad D_prior|    losses.depth_slopes

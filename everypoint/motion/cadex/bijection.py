@@ -1,33 +1,51 @@
-"""CaDeX++'s bijection: piecewise-linear couplings on feature planes, in a plain form and as one fused operation."""
+"""CaDeX++'s bijection: piecewise-linear couplings whose parameters come from feature planes and time grids.
+
+A look-up commutes with the linear layer after it. The first layer is therefore applied to the planes once per step,
+and the first hidden layer of a point is one weighted sum of rows: four corners per plane, and the time of its frame.
+Coordinates keep their type, and the networks run in the type of their weights.
+"""
 
 from __future__ import annotations
 
 import functools
+from typing import NamedTuple
 
 import torch
+import torch.nn.functional as F
 from torch import Tensor, nn
 
+from everypoint.base.numerics import bilinear
+from everypoint.base.numerics.reproducible import linear
 from everypoint.config.models import Cadex, Planes
-from everypoint.motion.cadex import fused
 from everypoint.motion.cadex.features import FractionGrid, Plane, TimeGrid
-from everypoint.motion.cadex.fused import BlockWeights, Route, Stop
-from everypoint.motion.cadex.monotone import MonotonePiecewiseLinear
-from everypoint.motion.layers.couplings import Chain
+from everypoint.motion.cadex.monotone import PARAMETERS, piecewise_linear
+from everypoint.motion.layers.couplings import Chain, has_compiled_loops
 from everypoint.motion.layers.linear import DrawnLinear
 
 PER_FRAME = {"factors": (2.5, 7.5, 20), "scale": 0.1}  # time grids that tell all frames apart from the first step on
 GUARD = 1e-3  # least spacing of the knots, and half of the least outer slope
+SLOPE = 0.01  # of the leaky rectifiers
+POINTS_AT_ONCE = 16384  # that fit a processor's cache; with fewer, the additional calls cost more than it saves
+
+
+class BlockWeights(NamedTuple):
+    """Weights of one coupling's network; computed once per step."""
+
+    table: Tensor  # [rows, width], first layer of the nodes of all planes, then of the times of all frames
+    middle: Tensor  # [width / 2, width]
+    middle_bias: Tensor
+    last: Tensor  # [10, width / 2]
+    last_bias: Tensor
+
+
+Parts = tuple[BlockWeights, ...]
 
 
 class PlaneConditioner(nn.Module):
-    """A small network that computes a coupling's parameters from two coordinates and the frame.
-
-    Its inputs are features of planes and of the time. The time half of the first layer (``time``) is evaluated once per
-    frame, not once per point.
-    """
+    """The layers that compute a coupling's parameters from the features of two coordinates and of the time."""
 
     def __init__(
-        self, outputs: int, resolutions: tuple[int, ...], channels: int, time_channels: int, generator: torch.Generator
+        self, resolutions: tuple[int, ...], channels: int, time_channels: int, generator: torch.Generator
     ) -> None:
         super().__init__()
         self.planes = nn.ModuleList(Plane(size, channels, generator) for size in resolutions)
@@ -37,18 +55,17 @@ class PlaneConditioner(nn.Module):
         self.spatial = DrawnLinear(spatial, width, generator, fan_in=inputs)
         self.time = DrawnLinear(time_channels, width, generator, fan_in=inputs, bias=False)
         self.middle = DrawnLinear(width, width // 2, generator)
-        self.last = DrawnLinear(width // 2, outputs, generator)
+        self.last = DrawnLinear(width // 2, PARAMETERS, generator)
         with torch.no_grad():  # so that the chain starts close to the identity
             self.last.weight.mul_(0.1)
             self.last.bias.zero_()
 
-    def forward(self, kept: Tensor, time_part: Tensor) -> Tensor:
-        """Raw parameters [N, outputs] from kept coordinates [N, 2] and the gathered time part [N, width]."""
-        ab = torch.tanh(kept)
-        features = torch.cat([plane(ab) for plane in self.planes], -1)
-        hidden = nn.functional.leaky_relu(self.spatial(features) + time_part)
-        hidden = nn.functional.leaky_relu(self.middle(hidden))
-        return self.last(hidden)
+    def forward(self, time: Tensor) -> BlockWeights:
+        """The weights, with the first layer already applied to the planes and to the features [T, C] of all frames."""
+        columns = self.spatial.weight.split([plane.table.shape[1] for plane in self.planes], 1)
+        tables = [plane.table @ weight.T for plane, weight in zip(self.planes, columns, strict=True)]
+        table = torch.cat([*tables, self.time(time) + self.spatial.bias])
+        return BlockWeights(table, self.middle.weight, self.middle.bias, self.last.weight, self.last.bias)
 
 
 class Bijection(Chain):
@@ -67,29 +84,46 @@ class Bijection(Chain):
     ) -> None:
         super().__init__()
         self.draw_axes(options.blocks, generator)
-        self.coupling = MonotonePiecewiseLinear(guard)
+        self.resolutions, self.guard = options.plane_resolutions, guard
         self.time = TimeGrid(frames, options.time_channels, generator) if time is None else time
         self.conditioners = nn.ModuleList(
-            PlaneConditioner(
-                self.coupling.count, options.plane_resolutions, options.plane_channels, self.time.channels, generator
-            )
+            PlaneConditioner(self.resolutions, options.plane_channels, self.time.channels, generator)
             for _ in range(options.blocks)
         )
 
-    def frame_parts(self) -> list[Tensor]:
-        """The time half of each block's first layer for all frames [T, width]; computed once per step."""
+    def frame_parts(self) -> Parts:
+        """Weights of all blocks, which are the same for all points; computed once per step."""
         time = self.time()
-        return [conditioner.time(time) for conditioner in self.conditioners]
+        return tuple(conditioner(time) for conditioner in self.conditioners)
 
-    def couple(self, block: int, value: Tensor, kept: Tensor, frame: Tensor, parts: list, inverse: bool) -> Tensor:
-        raw = self.conditioners[block](kept, parts[block].index_select(0, frame))
-        return self.coupling.invert(value, raw) if inverse else self.coupling.evaluate(value, raw)
+    def couple(self, block: int, value: Tensor, kept: Tensor, frame: Tensor, parts: Parts, inverse: bool) -> Tensor:
+        """See :meth:`Chain.couple`."""
+        at_once = POINTS_AT_ONCE if value.device.type == "cpu" else max(len(value), 1)
+        moved = []
+        for values, others, frames in zip(value.split(at_once), kept.split(at_once), frame.split(at_once), strict=True):
+            share = self._shares(parts[block], others, frames).to(value.dtype)
+            moved.append(piecewise_linear(values, share, self.guard, inverse=inverse))
+        return torch.cat(moved)
+
+    def _shares(self, block: BlockWeights, kept: Tensor, frame: Tensor) -> Tensor:
+        """The sigmoids [10, N] of a coupling's raw parameters, from the kept coordinates [N, 2] of frames [N]."""
+        a, b = kept.to(block.table.dtype).tanh().unbind(1)
+        rows, weights, first = list[Tensor](), list[Tensor](), 0
+        for size in self.resolutions:
+            half = (size - 1) / 2
+            corners, across, down = bilinear.tensor_corners((b + 1) * half, (a + 1) * half, size, size)
+            top_right, low_right = (1 - down) * across, down * across
+            rows += (first + corners).unbind()
+            weights += [1 - down - top_right, top_right, down - low_right, low_right]
+            first += size * size
+        bags, bag_weights = torch.stack([*rows, first + frame]).T, torch.stack([*weights, torch.ones_like(a)]).T
+        hidden = F.leaky_relu_(F.embedding_bag(bags, block.table, mode="sum", per_sample_weights=bag_weights), SLOPE)
+        second = F.leaky_relu_(linear(hidden, block.middle, block.middle_bias), SLOPE)
+        return torch.addmm(block.last_bias[:, None], block.last, second.T).sigmoid_()
 
 
 class CadexBijection(Bijection):
     """M: (local point, frame) <-> canonical point in scene units, where most of the scene lies in [-1, 1]^3.
-
-    The methods of :class:`Bijection` are the plain reference.
 
     Published: 6 blocks, planes of 12^2 and 96^2 nodes with 32 features, networks 112 -> 56 -> 28 -> 10: 1,846,404
     parameters, and 304 q of the time grids.
@@ -100,40 +134,16 @@ class CadexBijection(Bijection):
     def __init__(self, frames: int, options: Cadex, generator: torch.Generator) -> None:
         grid = FractionGrid if options.time_grids == "published" else functools.partial(TimeGrid, **PER_FRAME)
         super().__init__(frames, options, generator, GUARD, grid(frames, options.time_channels, generator))
-        self.resolutions, self.guard = options.plane_resolutions, GUARD
 
-    def frame_parts(self) -> tuple[BlockWeights, ...]:
-        """Weights of all blocks, which are the same for all points; computed once per step."""
-        time = self.time()
-        return tuple(_ready(conditioner, time) for conditioner in self.conditioners)
+    def carry(self, points: Tensor, i: Tensor, j: Tensor, parts: Parts) -> Tensor:
+        """Local points [N, 3] of frames i [N] -> local points of frames j [N]. A CPU trains with compiled loops."""
+        table = parts[0].table
+        if not (torch.is_grad_enabled() and has_compiled_loops(table.device) and table.dtype == torch.float32):
+            return self.local(self.canonical(points, i, parts), j, parts)
+        from everypoint.motion.cadex.loops import Couplings, Route, Stop, padded  # slow import
 
-    def canonical(self, points: Tensor, frame: Tensor, parts: tuple[BlockWeights, ...]) -> Tensor:
-        """Local points [N, 3] of frames [N] -> canonical points [N, 3]."""
-        return fused.run(self._route(to=True), points.t(), frame[None], parts).t()
-
-    def local(self, points: Tensor, frame: Tensor, parts: tuple[BlockWeights, ...]) -> Tensor:
-        """Canonical points [N, 3] -> local points [N, 3] of frames [N]."""
-        return fused.run(self._route(back=True), points.t(), frame[None], parts).t()
-
-    def carry(self, points: Tensor, i: Tensor, j: Tensor, parts: tuple[BlockWeights, ...]) -> Tensor:
-        """Local points [N, 3] of frames i [N] -> local points of frames j [N]."""
-        return fused.run(self._route(to=True, back=True), points.t(), torch.stack([i, j]), parts).t()
-
-    def _route(self, *, to: bool = False, back: bool = False) -> Route:
-        stops = [Stop(block, axis, False, 0) for block, axis in enumerate(self.axes)] if to else []
-        if back:
-            stops += [Stop(block, axis, True, int(to)) for block, axis in reversed(list(enumerate(self.axes)))]
-        return Route(tuple(stops), self.resolutions, self.guard)
-
-
-def _ready(conditioner: PlaneConditioner, time: Tensor) -> BlockWeights:
-    """Weights of one block, with the first layer already applied to the planes and to the time."""
-    columns = conditioner.spatial.weight.split([plane.table.shape[1] for plane in conditioner.planes], 1)
-    tables = [plane.table @ weight.T for plane, weight in zip(conditioner.planes, columns, strict=True)]
-    return BlockWeights(
-        torch.cat([*tables, conditioner.time(time) + conditioner.spatial.bias]),
-        conditioner.middle.weight,
-        conditioner.middle.bias,
-        conditioner.last.weight,
-        conditioner.last.bias,
-    )
+        there = [Stop(block, axis, False, i) for block, axis in enumerate(self.axes)]
+        back = [stop._replace(inverse=True, frame=j) for stop in reversed(there)]
+        route = Route(there + back, self.resolutions, self.guard, SLOPE, POINTS_AT_ONCE)
+        weights = [tensor for block in parts for tensor in padded(*block)]
+        return Couplings.apply(points.T.contiguous(), route, *weights).T

@@ -9,27 +9,15 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from everypoint.base.numerics import bilinear
-from everypoint.motion.layers.grids import bilinear_rows
-
 TIME_FACTORS = (1, 5, 13)  # nodes of the time grids, times T / 20
 
 
 class Plane(nn.Module):
-    """Bilinear look-up in a [R * R, C] table over [-1, 1]^2 (nodes on the borders); initially N(0, 1) * ``scale``."""
+    """Features [R * R, C] at the nodes of a grid over [-1, 1]^2, whose outer nodes lie on the borders."""
 
-    def __init__(self, resolution: int, channels: int, generator: torch.Generator, scale: float = 1e-4) -> None:
+    def __init__(self, resolution: int, channels: int, generator: torch.Generator) -> None:
         super().__init__()
-        self.resolution = resolution
-        table = torch.randn(resolution * resolution, channels, generator=generator) * scale
-        self.table = nn.Parameter(table)
-
-    def forward(self, ab: Tensor) -> Tensor:
-        """Features [N, C] at points ``ab`` [N, 2] of [-1, 1]^2."""
-        size = self.resolution
-        a, b = ((ab + 1) * ((size - 1) / 2)).unbind(-1)  # in nodes
-        rows, fb, fa = bilinear.tensor_corners(b, a, size, size)
-        return bilinear_rows(self.table, rows, fa, fb)
+        self.table = nn.Parameter(torch.randn(resolution * resolution, channels, generator=generator) * 1e-4)
 
 
 class TimeGrid(nn.Module):

@@ -1,15 +1,20 @@
-"""A CaDeX++ coupling as compiled loops, for training on a CPU.
+"""CaDeX++'s chain of couplings and its gradient as compiled loops, for training on a CPU.
 
-:mod:`everypoint.motion.cadex.fused` has the same in torch, and :mod:`everypoint.motion.cadex.monotone` the
-formulas of the piecewise-linear function. ``block`` is the arrays of its ``BlockWeights``, whose widths are multiples
-of ``LANES``. A few points at a time pass through the whole network, so its layers stay in the processor's cache.
+:meth:`everypoint.motion.cadex.bijection.Bijection.couple` is the plain form, and :mod:`.monotone` has the formulas of
+the piecewise-linear function. ``block`` is the arrays of a ``BlockWeights``, whose widths are multiples of ``LANES``. A
+few points at a time pass through the whole network, so its layers stay in the processor's cache.
 """
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from collections.abc import Sequence
+from typing import Any, NamedTuple
 
 import numpy as np
+import torch
+import torch.nn.functional as F
+from torch import Tensor
+from torch.autograd.function import once_differentiable
 
 from everypoint.base.numerics.compiled import compiled, inlined, subroutine
 from everypoint.base.numerics.vectors import LANES, larger, load, store, total, zeros
@@ -201,3 +206,74 @@ def monotone(value: np.ndarray, share: np.ndarray, guard: float, inverse: bool, 
         share[n, 8] *= (ONE - share[n, 8]) * np.float32(tail * below)
         share[n, 9] *= (ONE - share[n, 9]) * np.float32(tail * above)
         slope_at[n] = slope
+
+
+class Stop(NamedTuple):
+    """One coupling on the route of N points."""
+
+    block: int
+    axis: int  # the coordinate that it changes
+    inverse: bool
+    frame: Tensor  # int64 [N], which conditions it
+
+
+class Route(NamedTuple):
+    """The couplings that points pass through, without their weights."""
+
+    stops: list[Stop]
+    resolutions: tuple[int, ...]  # nodes per side of the planes
+    guard: float
+    slope: float  # of the leaky rectifiers
+    at_once: int  # points that pass through all stops together
+
+
+def padded(table: Tensor, middle: Tensor, middle_bias: Tensor, last: Tensor, last_bias: Tensor) -> list[Tensor]:
+    """The same network with zeros that fill the last vector of both hidden layers."""
+    second, first = (-width % LANES for width in middle.shape)
+    table, middle = F.pad(table, (0, first)) if first else table, F.pad(middle, (0, first, 0, second))
+    return [table, middle, F.pad(middle_bias, (0, second)), F.pad(last, (0, second)), last_bias]
+
+
+class Couplings(torch.autograd.Function):
+    """Points [3, N] after all stops of a route. ``weights`` are the :func:`padded` tensors of all blocks."""
+
+    @staticmethod
+    def forward(ctx: Any, points: Tensor, route: Route, *weights: Tensor) -> Tensor:
+        """Move the points."""
+        moved, blocks, ctx.passes = points.clone(), _blocks(weights), []
+        layout = Layout(route.resolutions, tuple(range(weights[0].shape[1] // LANES)))
+        first_time = sum(size * size for size in route.resolutions)  # the table's rows of times follow the planes
+        for first in range(0, points.shape[1], route.at_once):
+            some, saved = slice(first, first + route.at_once), []
+            for stop in route.stops:
+                _, middle, _, last, last_bias = block = blocks[stop.block]
+                kept = torch.stack([moved[axis, some].float().tanh() for axis in range(3) if axis != stop.axis], 1)
+                second, by_value = kept.new_empty(len(kept), len(middle)), kept.new_empty(len(kept))
+                times = stop.frame[some].numpy() + first_time
+                inputs = block, layout, kept.numpy(), times, np.float32(route.slope), second.numpy()
+                network(*inputs)
+                by_raw = F.linear(second, torch.from_numpy(last), torch.from_numpy(last_bias)).sigmoid_().numpy()
+                monotone(moved[stop.axis, some].numpy(), by_raw, route.guard, stop.inverse, by_value.numpy())
+                saved.append((stop, inputs, by_raw, by_value.numpy()))
+            ctx.passes += [(some, *of_stop) for of_stop in reversed(saved)]
+        ctx.save_for_backward(*weights)
+        return moved
+
+    @staticmethod
+    @once_differentiable
+    def backward(ctx: Any, grad: Tensor) -> tuple[Tensor | None, ...]:
+        """Gradients of the points and of the weights. They need no more than single precision."""
+        of_points = grad.numpy().astype(np.float32, "C")
+        of_weights = [torch.zeros_like(tensor) for tensor in ctx.saved_tensors]
+        into = _blocks(of_weights)
+        for some, stop, inputs, by_raw, by_value in ctx.passes:
+            of_kept = network_back(*inputs, by_raw, of_points[stop.axis, some], into[stop.block])
+            of_points[[axis for axis in range(3) if axis != stop.axis], some] += of_kept.T
+            of_points[stop.axis, some] *= by_value
+        return torch.from_numpy(of_points).to(grad.dtype), None, *of_weights
+
+
+def _blocks(weights: Sequence[Tensor]) -> list[Arrays]:
+    """The five arrays of each block, which share their memory with the tensors."""
+    arrays = tuple(tensor.detach().numpy() for tensor in weights)
+    return [arrays[first : first + 5] for first in range(0, len(arrays), 5)]

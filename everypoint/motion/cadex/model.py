@@ -17,8 +17,7 @@ from torch import Tensor, nn
 
 from everypoint.config.models import Cadex
 from everypoint.geometry import cell_centres, nearest_cells
-from everypoint.motion.cadex.bijection import CadexBijection
-from everypoint.motion.cadex.fused import BlockWeights
+from everypoint.motion.cadex.bijection import CadexBijection, Parts
 from everypoint.motion.model import Anchor, Transported, VideoModel
 
 BOX = 0.8  # half-width of the scene box, as a share of the distance from the median to the nearer end
@@ -28,9 +27,6 @@ NO_PRIOR = 1.0  # depth of all pixels without a prior
 FIELD_OF_VIEW = 40.0  # degrees, horizontal
 LEAST_Z = 1e-6  # least divisor of a projection
 FLATTEST = 0.1  # least half-width of the box, as a share of the median depth
-
-
-Parts = tuple[BlockWeights, ...]
 
 
 class CadexModel(VideoModel):

@@ -10,7 +10,7 @@ from torch import Tensor
 
 from everypoint.geometry import denormalise, normalise, sample_index
 from everypoint.motion.cadex.model import Pinhole
-from everypoint.motion.cadex.monotone import MonotonePiecewiseLinear
+from everypoint.motion.cadex.monotone import PARAMETERS, piecewise_linear
 from everypoint.motion.layers.published import Couplings, Tensors
 from everypoint.motion.model import Anchor, Transported, VideoModel
 from everypoint.motion.omnimotion import rays
@@ -18,8 +18,6 @@ from everypoint.motion.omnimotion import rays
 
 class PlaneCouplings(Couplings):
     """Piecewise-linear couplings whose knots come from feature planes and time grids."""
-
-    function = MonotonePiecewiseLinear(guard=1e-12)
 
     def frame_parts(self) -> Tensor:
         """The features of the times of all frames."""
@@ -29,9 +27,9 @@ class PlaneCouplings(Couplings):
         key = f"deform_mlp.layers1.{block}.map_st"
         planes = self._read(f"{key}.xy_embeddings", (kept.tanh().float() + 1) / 2)
         raw = self.tensors.network(f"{key}.net", torch.cat([planes, parts[frame, None]], -1))[:, 0].double()
-        if raw.shape[1] != self.function.count:
+        if raw.shape[1] != PARAMETERS:
             raise ValueError("its couplings are not those of CaDeX++ (deformer = nonlin)")
-        return (self.function.invert if inverse else self.function.evaluate)(value[:, 0], raw)[:, None]
+        return piecewise_linear(value[:, 0], raw.T.sigmoid(), guard=1e-12, inverse=inverse)[:, None]
 
     def _read(self, key: str, shares: Tensor) -> Tensor:
         """A list of grids [1, C, h, w] at shares [..., 2] of their width and height, side by side."""

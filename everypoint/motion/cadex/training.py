@@ -14,7 +14,8 @@ from everypoint.config.models import CadexLosses
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.geometry import inside_index
 from everypoint.motion.cadex import losses
-from everypoint.motion.cadex.model import CadexModel, Parts
+from everypoint.motion.cadex.bijection import Parts
+from everypoint.motion.cadex.model import CadexModel
 from everypoint.motion.cadex.sampler import CadexSampler
 from everypoint.motion.model import Transported
 from everypoint.motion.omnimotion.schedules import (
@@ -173,7 +174,7 @@ def trainer_for(matches: Matches, setup: Setup) -> CadexTrainer:
     if model.options.median_depth and depth is not None:
         depth = depth * (model.options.median_depth / np.median(depth[:, ::4, ::4].astype(np.float32)))
     if model.options.motion_nearer:
-        depth = nearer_by_motion(depth, None, matches, model.options.motion_nearer, setup.seed)[0]
+        depth = nearer_by_motion(depth, None, matches, model.options.motion_nearer)[0]
     if depth is not None:
         model.set_depth(depth)
     sampler = CadexSampler(matches, model.options.sampler, setup.published_run(CADEX_STEPS))

@@ -83,9 +83,7 @@ class LatticeBijection(Chain):
         side = parts.shape[2]
         a, b = ((kept + 1) * ((side - 1) / 2)).unbind(-1)
         cells, across, down = bilinear.tensor_corners(a, b, side, side)
-        shift, slope = bilinear_rows(parts[block].flatten(0, 2).double(), cells + frame * side**2, down, across).unbind(
-            -1
-        )
+        shift, slope = bilinear_rows(parts[block].flatten(0, 2), cells + frame * side**2, down, across).unbind(-1)
         root = (1 + slope * slope).sqrt()
         return (value - shift) * (root - slope) if inverse else value * (root + slope) + shift
 
@@ -171,8 +169,7 @@ class LatticeModel(VideoModel):
         (h, w), (height, width) = self.appearance.shape[1:3], self.frame_size
         x, y = (xy[:, 0] + 0.5) * (w / width) - 0.5, (xy[:, 1] + 0.5) * (h / height) - 0.5
         cells, across, down = bilinear.tensor_corners(x, y, h, w)
-        a, b, c, d = (self.appearance.flatten(0, 2).index_select(0, rows).float() for rows in cells + frame * (h * w))
-        return F.normalize(a.lerp_(b, across[:, None]).lerp_(c.lerp_(d, across[:, None]), down[:, None]), dim=-1)
+        return F.normalize(bilinear_rows(self.appearance.flatten(0, 2), cells + frame * (h * w), down, across), dim=-1)
 
 
 MODEL = LatticeModel

@@ -1,4 +1,4 @@
-"""Optimisable depth maps of all frames, and the bilinear look-up that they share with feature planes."""
+"""Optimisable depth maps of all frames, and the bilinear look-up that they share with lattices."""
 
 from __future__ import annotations
 
@@ -38,39 +38,15 @@ class DepthGrid(nn.Module):
 
 
 def bilinear_rows(table: Tensor, rows: Tensor, fa: Tensor, fb: Tensor) -> Tensor:
-    """Bilinear interpolation between four table rows per point -> [N, C].
+    """Bilinear interpolation between four table rows per point -> [..., C].
 
     Args:
-        table: [R, C].
-        rows: int64 [4, N], the corners (0, 0), (0, 1), (1, 0), (1, 1) of each point's cell.
-        fa, fb: [N], position inside the cell along the slow and the fast axis, 0..1.
+        table: [R, C], of any type. The result has that of the positions.
+        rows: int64 [4, ...], the corners (0, 0), (0, 1), (1, 0), (1, 1) of each point's cell.
+        fa, fb: [...], position inside the cell along the slow and the fast axis, 0..1.
     """
-    return _BilinearRows.apply(table, rows, fa, fb)
-
-
-class _BilinearRows(torch.autograd.Function):
-    """:func:`bilinear_rows` with explicit gradients: one ``index_add_`` per corner, and no [4, N, C] copy is kept."""
-
-    @staticmethod
-    def forward(ctx, table: Tensor, rows: Tensor, fa: Tensor, fb: Tensor) -> Tensor:  # noqa: ANN001
-        v00, v01, v10, v11 = (table.index_select(0, row) for row in rows)
-        fa, fb = fa[:, None], fb[:, None]
-        top = torch.lerp(v00, v01, fb)
-        low = torch.lerp(v10, v11, fb)
-        ctx.save_for_backward(rows, fa, fb, low - top, torch.lerp(v01 - v00, v11 - v10, fa))
-        ctx.shape = table.shape
-        return torch.lerp(top, low, fa)
-
-    @staticmethod
-    def backward(ctx, grad: Tensor) -> tuple:  # noqa: ANN001
-        rows, fa, fb, along_a, along_b = ctx.saved_tensors
-        table = grad.new_zeros(ctx.shape)
-        low = grad * fa
-        top = grad - low
-        low_right, top_right = low * fb, top * fb
-        for row, part in zip(rows, (top - top_right, top_right, low - low_right, low_right), strict=True):
-            table.index_add_(0, row, part)
-        return table, None, (grad * along_a).sum(-1), (grad * along_b).sum(-1)
+    v00, v01, v10, v11 = table.index_select(0, rows.flatten()).unflatten(0, rows.shape).to(fa.dtype)
+    return v00.lerp(v01, fb[..., None]).lerp(v10.lerp(v11, fb[..., None]), fa[..., None])
 
 
 def normalise_depth(

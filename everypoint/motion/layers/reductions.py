@@ -11,10 +11,11 @@ from torch import Tensor
 SMOOTH_PX = 0.5  # below which a length grows like its square
 
 
-def smooth_length(offset: Tensor) -> Tensor:
-    """The lengths [N] of offsets [N, 2] in px, with a gradient that is continuous at zero."""
-    x, y = offset.unbind(1)
-    return (x * x + y * y + SMOOTH_PX**2).sqrt()
+def robust_distance(predicted: Tensor, target: Tensor, omega: Tensor, scale: float) -> Tensor:
+    """The mean of scale log(1 + distance / scale) of points [N, 2] in px, times omega [N]; smooth at distance 0."""
+    x, y = (predicted - target).unbind(1)
+    distance = (x * x + y * y + SMOOTH_PX**2).sqrt()
+    return scale * (omega * (distance / scale).log1p()).mean()
 
 
 def trimmed_mean(residual: Tensor, counts: Tensor, weight: Tensor | None = None, slack: float = 0.0) -> Tensor:

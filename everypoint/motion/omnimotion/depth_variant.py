@@ -105,7 +105,7 @@ def trainer_for(matches: Matches, setup: Setup) -> PixelsTrainer:
     """The trainer of ``omnimotion-depth``. Without a prior it starts from a constant depth."""
     model, prior = setup.model_of(matches), setup.prior
     if model.options.motion_nearer:
-        prior = nearer_by_motion(*(prior or (None, None)), matches, model.options.motion_nearer, setup.seed)
+        prior = nearer_by_motion(*(prior or (None, None)), matches, model.options.motion_nearer)
     if prior is not None:
         model.set_depth(normalise_depth(*prior, model.frame_size, model.near, model.far))
     sampler = RaySampler(matches, model.options.sampler, setup.published_run(PUBLISHED_STEPS))

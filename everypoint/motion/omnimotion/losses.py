@@ -21,7 +21,7 @@ import torch
 from torch import Tensor
 
 from everypoint.geometry import inside_index
-from everypoint.motion.layers.reductions import smooth_length, trimmed_differences, trimmed_mean
+from everypoint.motion.layers.reductions import robust_distance, trimmed_differences, trimmed_mean
 
 ACCELERATION_SHARE = 0.25  # of the points of each pair, the first ones
 
@@ -49,7 +49,7 @@ def flow(
 
 def robust_flow(predicted: Tensor, target: Tensor, omega: Tensor, scale: float) -> Tensor:
     """The flow loss on long tracks: scale log(1 + distance / scale) of points [N, 2] in px, times omega [N]."""
-    return scale * (omega * (smooth_length(predicted - target) / scale).log1p()).mean()
+    return robust_distance(predicted, target, omega, scale)
 
 
 def photometric(rendered: Tensor, truth: Tensor, inside: Tensor) -> Tensor:

@@ -24,7 +24,7 @@ from everypoint.motion.inputs.long_tracks.camera import camera_of, depth_paths
 from everypoint.motion.inputs.long_tracks.first_depth import depth_maps, track_depths
 from everypoint.motion.inputs.long_tracks.layers import layered
 from everypoint.motion.layers.grids import normalise_depth
-from everypoint.motion.layers.reductions import smooth_length
+from everypoint.motion.layers.reductions import robust_distance
 from everypoint.motion.model import VideoModel
 from everypoint.motion.training.batches import Batch
 from everypoint.motion.training.setup import Setup
@@ -98,18 +98,15 @@ class TrackTrainer(Trainer):
         self.middle, self.unit = (near + far) / 2, (far - near) / 2
 
     def losses(self, given: Any, plan: StepSettings) -> tuple[dict[str, Tensor], Tensor | None]:
-        """Weighted loss terms (scalars)."""
-        return self.surface_terms(given, self.model.frame_parameters())[0], None
-
-    def surface_terms(self, batch: Batch, parts: Any, off: Tensor | float = 0.0) -> tuple[dict[str, Tensor], Tensor]:
-        """Weighted loss terms and predicted points [B, 2] of matches on the surface, or ``off`` [B] behind it."""
-        points = self.surface_points(batch, parts, off)
-        terms = {"flow": self.robust(points.xy, batch)} | depth_terms(points, batch, self.weights)
+        """Weighted loss terms (scalars) of matches on the surface."""
+        points = self.surface_points(given, self.model.frame_parameters())
+        terms = {"flow": robust_distance(points.xy, given.xy_j, given.omega, self.weights.scale)}
+        terms |= depth_terms(points, given, self.weights)
         if self.weights.smoothness and (roughness := self.model.roughness()) is not None:
             terms["smoothness"] = self.weights.smoothness * roughness
-        return terms, points.xy.detach()
+        return terms, None
 
-    def surface_points(self, batch: Batch, parts: Any, off: Tensor | float) -> SurfacePoints:
+    def surface_points(self, batch: Batch, parts: Any, off: Tensor | float = 0.0) -> SurfacePoints:
         """Carry the points of a batch from the surface, or from ``off`` [B] behind it, into the frames j."""
         surface = self.surface
         corners = surface.corners(torch.cat([batch.xy_i, batch.xy_j]), torch.cat([batch.i, batch.j]))
@@ -119,11 +116,6 @@ class TrackTrainer(Trainer):
         hidden = batch.occluded & inside_index(xy, *self.model.frame_size)
         from_prior = depth_i - surface.at(corners, surface.first).chunk(2)[0] if self.weights.prior else None
         return SurfacePoints(there.xy, z, depth_j, surface.at(surface.corners(xy, batch.j)), hidden, from_prior)
-
-    def robust(self, xy: Tensor, batch: Batch) -> Tensor:
-        """A robust (logarithmic) mean distance in px of points [B, 2] from their visible matches."""
-        error = smooth_length(xy - batch.xy_j)
-        return self.weights.scale * (batch.omega * (error / self.weights.scale).log1p()).mean()
 
     def update(self, given: Any, plan: StepSettings) -> dict[str, Tensor]:
         """Take an optimiser step, and also one of the surface's own optimiser."""

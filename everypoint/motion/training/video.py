@@ -15,6 +15,7 @@ from everypoint.base.numerics.bilinear import tensor_corners
 from everypoint.base.numerics.transfers import upload
 from everypoint.errors import ArtifactError, ConfigError, InputError, shown
 from everypoint.geometry import raster_to_index, scale_tensor
+from everypoint.motion.layers.grids import bilinear_rows
 
 COLOURS, FEATURES, DEPTH, RELIABLE = "colours", "features", "depth", "reliable depth"
 ARRAY = "array "  # precedes the name of a user's array among the maps
@@ -67,9 +68,7 @@ class TrainingVideo:
         in_cells = raster_to_index(scale_tensor(xy.float(), self._size, (h, w)))
         x, y, frame = torch.broadcast_tensors(*in_cells.unbind(-1), t.long().clamp(0, frames - 1))
         cells, across, down = tensor_corners(x, y, h, w)
-        corners = self._uploaded[name].view(frames * h * w, -1)[frame * (h * w) + cells].float()
-        upper, lower = corners[0::2].lerp(corners[1::2], across[..., None])
-        values = upper.lerp(lower, down[..., None])
+        values = bilinear_rows(self._uploaded[name].view(frames * h * w, -1), frame * (h * w) + cells, down, across)
         return values if channels else values[..., 0]
 
 

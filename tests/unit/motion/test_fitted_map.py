@@ -46,8 +46,7 @@ def test_an_enlarged_clip_maps_in_its_own_pixels(name):
 
 
 @pytest.mark.parametrize("name", ["omnimotion", "omnimotion-depth", "cadex"])
-def test_a_model_of_matches_maps_as_it_tracks(name, monkeypatch):
-    monkeypatch.setattr("everypoint.motion.training.camera.ADJUSTMENT_STEPS", 1)
+def test_a_model_of_matches_maps_as_it_tracks(name):
     network, points = trainer_of(name).model, POINTS / 3
     fitted = FittedMap(network, network.frame_size)
     tracks = model_tracks(network, torch.column_stack([torch.zeros(60), points - 0.5]).numpy()).tracks

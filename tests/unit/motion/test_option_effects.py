@@ -18,7 +18,7 @@ from everypoint.config.presets import changed_preset, load_preset, preset_names
 from everypoint.errors import ConfigError
 from everypoint.motion.fit import _prior_scale, prepare
 from everypoint.motion.inference.tracker import open_tracker
-from everypoint.motion.training import camera, on_tracks
+from everypoint.motion.training import on_tracks
 from everypoint.pipeline.plan.preset_jobs import jobs_of
 from everypoint.trackers.base import TrackInputs
 from tests.plugins import install
@@ -144,7 +144,6 @@ def one_start(monkeypatch):
         found = []
         return lambda *arguments: (found or found.append(function(*arguments)) or found)[0].copy()
 
-    monkeypatch.setattr("everypoint.motion.training.warm_start.camera_motion", lambda of, _: camera.camera_affines(of))
     for name in ("camera_of", "track_depths", "depth_maps"):
         monkeypatch.setattr(on_tracks, name, once(getattr(on_tracks, name)))
     monkeypatch.setattr("everypoint.motion.omnimotion.opacity.LEVELS", ((8, 8, 8), (4, 4, 4)))

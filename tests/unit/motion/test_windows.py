@@ -179,8 +179,7 @@ def test_long_tracks_of_another_video_are_refused_before_the_training(tmp_path, 
 
 
 @pytest.mark.slow
-def test_a_model_that_learns_from_matches_has_windows_too(monkeypatch):
-    monkeypatch.setattr("everypoint.motion.training.camera.ADJUSTMENT_STEPS", 20)
+def test_a_model_that_learns_from_matches_has_windows_too():
     changes = {"long_tracks": None, "refine": False, "matches": {"per_pair": 128}, "windows": {"frames": 8}}
     model = everypoint.fit(FRAMES[:12], "cadex-fast", "cpu", options=made.small("cadex-fast", 100, **changes))
     assert len(model.network.windows) == 2

@@ -26,7 +26,6 @@ def check(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("EVERYPOINT_OFFLINE", "1")
     monkeypatch.setattr(gpu, "TinyScene", smaller_scene)
-    monkeypatch.setattr("everypoint.motion.training.camera.ADJUSTMENT_STEPS", 20)
 
     def run(*stages):
         code = main(["check", *(["--stages", *stages] if stages else [])])

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import pytest
 import torch
-from torch import nn
+import torch.nn.functional as F
 
 from everypoint.config.models import Planes
-from everypoint.motion.cadex.bijection import Bijection, PlaneConditioner
-from tests.unit.motion.planes.made import looked_up, model
+from everypoint.motion.cadex.bijection import Bijection
+from everypoint.motion.cadex.monotone import piecewise_linear
+from tests.unit.motion.planes.made import model
 
 COUNT = 6000
 
@@ -100,21 +101,23 @@ def test_order_comes_from_the_checkpoint_not_from_the_seed():
     assert torch.equal(loaded, expected)
 
 
-def test_time_part_is_half_of_the_published_first_layer():
-    """Splitting the first layer into a part a point and a part a frame changes nothing."""
-    generator = torch.Generator().manual_seed(0)
-    conditioner = PlaneConditioner(10, (4, 8), 4, 6, generator).double()
-    kept = torch.randn(50, 2, generator=generator, dtype=torch.float64)
-    time = torch.randn(5, 6, generator=generator, dtype=torch.float64)
-    frame = torch.arange(50) % 5
-    whole = nn.Linear(8 + 6, 7).double()
-    with torch.no_grad():
-        whole.weight.copy_(torch.cat([conditioner.spatial.weight, conditioner.time.weight], 1))
-        whole.bias.copy_(conditioner.spatial.bias)
-    features = torch.cat([looked_up(plane, torch.tanh(kept)) for plane in conditioner.planes] + [time[frame]], -1)
-    hidden = nn.functional.leaky_relu(whole(features))
-    expected = conditioner.last(nn.functional.leaky_relu(conditioner.middle(hidden)))
-    torch.testing.assert_close(conditioner(kept, conditioner.time(time)[frame]), expected, rtol=0, atol=1e-12)
+def test_a_coupling_is_the_published_network_on_planes_that_grid_sample_reads():
+    """Applying the first layer to the planes and to the time before the look-up changes no value or gradient."""
+    made = model(5, wild=10.0, blocks=1).bijection.double()
+    own, frame = made.conditioners[0], torch.arange(50) % 5
+    value, kept = box_points()[:50, 0].double(), box_points()[:50, 1:].double()
+    kept[0] = torch.tensor([40.0, -40.0])  # on the border, where tanh saturates
+    places, features = kept.requires_grad_().tanh().flip(-1)[None, None], []
+    for plane, side in zip(own.planes, made.resolutions, strict=True):
+        features.append(F.grid_sample(plane.table.T.view(1, -1, side, side), places, align_corners=True)[0, :, 0].T)
+    first = torch.cat([own.spatial.weight, own.time.weight], 1)
+    hidden = F.leaky_relu(F.linear(torch.cat([*features, made.time()[frame]], -1), first, own.spatial.bias))
+    raw = own.last(F.leaky_relu(own.middle(hidden)))
+    expected = piecewise_linear(value, raw.T.sigmoid(), made.guard, inverse=False)
+    found = made.couple(0, value, kept, frame, made.frame_parts(), inverse=False)
+    torch.testing.assert_close(found, expected, rtol=0, atol=1e-12)
+    ours, theirs = (torch.autograd.grad(of.square().sum(), (kept, *made.parameters())) for of in (found, expected))
+    torch.testing.assert_close(ours, theirs, rtol=0, atol=1e-10)
 
 
 def test_published_sizes_give_the_published_number_of_parameters():

@@ -277,8 +277,8 @@ def test_long_range_matches_hold_frames_together_that_flows_do_not_join():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("prior", [None, (np.full((FRAMES, 1, 1), 2.0), np.ones((FRAMES, 1, 1), bool))])
-def test_what_moves_starts_in_front_of_a_prior_that_knows_nothing(prior, monkeypatch):
-    matches = square_matches(monkeypatch)
+def test_what_moves_starts_in_front_of_a_prior_that_knows_nothing(prior):
+    matches = square_matches()
     flat, made = (
         run.prepare(matches, nearer(preset(), share), "cpu", 0, None, prior).model.depth.map for share in (0.0, 0.2)
     )
@@ -289,8 +289,8 @@ def test_what_moves_starts_in_front_of_a_prior_that_knows_nothing(prior, monkeyp
 
 
 @pytest.mark.slow
-def test_a_run_keeps_to_the_prior_with_what_moves_in_front(monkeypatch):
-    matches, depth = square_matches(monkeypatch), world()[1]
+def test_a_run_keeps_to_the_prior_with_what_moves_in_front():
+    matches, depth = square_matches(), world()[1]
     made = run.prepare(matches, nearer(preset(), 0.2), "cpu", 0, None, depth)
     assert torch.equal(made.prior, made.model.depth.map)
     assert not torch.equal(made.prior, run.prepare(matches, preset(), "cpu", 0, None, depth).prior)

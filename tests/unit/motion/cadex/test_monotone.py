@@ -1,120 +1,124 @@
-"""The function without a search against its definition, forward and gradients, and its exact inverse."""
+"""The coupling: exact inverses in float32 and float64, shape of the function, gradients."""
 
 from __future__ import annotations
 
+import math
+
 import pytest
 import torch
-from torch import Tensor
-from torch.autograd.function import once_differentiable
 
-from everypoint.motion.cadex.monotone import MonotonePiecewiseLinear, evaluate, gradients, pieces
-from tests.unit.motion.layers.test_couplings import raw_parameters, values
+from everypoint.motion.cadex.monotone import PARAMETERS, piecewise_linear
 
-GUARD = 1e-3
-PLAIN = MonotonePiecewiseLinear(GUARD)
-COUNT = PLAIN.count
+GUARD = 0.1
 
 
-def monotone(value: Tensor, raw: Tensor, guard: float, *, inverse: bool) -> Tensor:
-    """f(v) [N] of ``value`` [N] with raw parameters [10, N], or its inverse."""
-    return _Monotone.apply(value, raw, guard, inverse)
+def evaluate(value: torch.Tensor, raw: torch.Tensor, guard: float = GUARD) -> torch.Tensor:
+    return piecewise_linear(value, raw.T.sigmoid(), guard, inverse=False)
 
 
-class _Monotone(torch.autograd.Function):
-    """:func:`monotone`; keeps the value and the sigmoids, and looks up the pieces again on the way back."""
-
-    @staticmethod
-    def forward(
-        ctx: torch.autograd.function.FunctionCtx, value: Tensor, raw: Tensor, guard: float, inverse: bool
-    ) -> Tensor:
-        share = torch.sigmoid(raw)
-        ctx.save_for_backward(value, share)
-        ctx.guard, ctx.inverse = guard, inverse
-        return evaluate(pieces(value, share, guard, inverse=inverse))
-
-    @staticmethod
-    @once_differentiable
-    def backward(ctx: torch.autograd.function.FunctionCtx, grad: Tensor) -> tuple[Tensor | None, ...]:
-        value, share = ctx.saved_tensors
-        at = pieces(value, share, ctx.guard, inverse=ctx.inverse)
-        return *gradients(at, grad, share, ctx.guard, inverse=ctx.inverse), None, None
+def invert(value: torch.Tensor, raw: torch.Tensor, guard: float = GUARD) -> torch.Tensor:
+    return piecewise_linear(value, raw.T.sigmoid(), guard, inverse=True)
 
 
-def plain(value: torch.Tensor, raw: torch.Tensor, *, inverse: bool) -> torch.Tensor:
-    return (PLAIN.invert if inverse else PLAIN.evaluate)(value, raw.t())
+def raw_parameters(count: int, width: int, seed: int = 0) -> torch.Tensor:
+    """Raw parameters in float64: calm, wild and saturated ones in equal shares."""
+    generator = torch.Generator().manual_seed(seed)
+    third = count // 3
+    calm = torch.randn(third, width, generator=generator, dtype=torch.float64)
+    wild = torch.rand(third, width, generator=generator, dtype=torch.float64) * 40 - 20
+    ends = torch.randint(2, (count - 2 * third, width), generator=generator).double() * 40 - 20
+    return torch.cat([calm, wild, ends])
 
 
-def given(count: int, kind: torch.dtype = torch.float64) -> tuple[torch.Tensor, torch.Tensor]:
-    """Values over [-3, 3] and raw parameters [10, N], calm, wild and saturated ones."""
-    raw = raw_parameters(count, COUNT).t().contiguous()
-    return values(count, -3, 3).to(kind).requires_grad_(), raw.to(kind).requires_grad_()
+def values(count: int, low: float, high: float, seed: int = 1) -> torch.Tensor:
+    generator = torch.Generator().manual_seed(seed)
+    return torch.rand(count, generator=generator, dtype=torch.float64) * (high - low) + low
 
 
-@pytest.mark.parametrize("inverse", [False, True])
-def test_it_is_the_function_of_the_definition(inverse):
-    value, raw = given(30000)
-    torch.testing.assert_close(
-        monotone(value, raw, GUARD, inverse=inverse), plain(value, raw, inverse=inverse), rtol=1e-12, atol=1e-12
-    )
+def naive(value: float, raw: list[float], guard: float) -> float:
+    """The coupling as CaDeX++ defines it (knots, slopes, tails), one point, by a loop over the pieces."""
+    share = [1 / (1 + math.exp(-r)) for r in raw]
+    spacing = [guard + (1 - guard) * s for s in share[:8]]
+    left, right = (2 * (guard + (1 - 2 * guard) * s) for s in share[8:])
+    x2, x1, x3, x4, y2, y1, y3, y4 = spacing
+    x = [-x1 - x2, -x1, x3, x3 + x4]
+    y = [-y1 - y2, -y1, y3, y3 + y4]
+    if value <= x[0]:
+        return y[0] - left * (x[0] - value)
+    for k in range(3):
+        if value <= x[k + 1]:
+            return y[k] + (value - x[k]) / (x[k + 1] - x[k]) * (y[k + 1] - y[k])
+    return y[3] + right * (value - x[3])
 
 
-@pytest.mark.parametrize("inverse", [False, True])
-def test_every_piece_and_tail_is_met(inverse):
-    value, raw = given(30000)
-    x, y, _, _ = PLAIN._knots(raw.t())
-    place = (value[:, None] > (y if inverse else x)).sum(1)
-    assert place.bincount(minlength=5).min() > 1000
-
-
-@pytest.mark.slow_repeats
-@pytest.mark.parametrize("inverse", [False, True])
-def test_gradients_are_those_of_autograd_through_the_definition(inverse):
-    value, raw = given(30000)
-    weight = torch.randn(len(value), generator=torch.Generator().manual_seed(4), dtype=value.dtype)
-    ours, theirs = (
-        torch.autograd.grad((function * weight).sum(), (value, raw))
-        for function in (monotone(value, raw, GUARD, inverse=inverse), plain(value, raw, inverse=inverse))
-    )
-    for mine, other in zip(ours, theirs, strict=True):  # slopes reach 1 / GUARD: compared relative to that
-        torch.testing.assert_close(mine, other, rtol=1e-9, atol=1e-9)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("inverse", [False, True])
-def test_gradients_against_finite_differences(inverse):
-    raw = torch.randn(COUNT, 12, generator=torch.Generator().manual_seed(2), dtype=torch.float64).requires_grad_()
-    value = values(12, -2.5, 2.5).requires_grad_()
-    assert torch.autograd.gradcheck(lambda v, r: monotone(v, r, GUARD, inverse=inverse), (value, raw))
+@pytest.mark.parametrize("guard", [GUARD, 1e-3])
+def test_piecewise_equals_the_definition_pointwise(guard):
+    raw, value = raw_parameters(900, 10), values(900, -3, 3)
+    ours = evaluate(value, raw, guard)
+    expected = torch.tensor([naive(float(v), r.tolist(), guard) for v, r in zip(value, raw)], dtype=value.dtype)
+    torch.testing.assert_close(ours, expected, rtol=0, atol=1e-12)
 
 
 @pytest.mark.slow_repeats
 @pytest.mark.parametrize("interval", [(-3, 3), (-3, -2), (-1, 1), (2, 3)])
-def test_inverse_in_float32_is_exact_where_no_piece_is_flat(interval):
-    """Raw parameters of +-1.5: slopes of 0.2 to 5. A tail from a far knot would err by 1e-3 in (-3, -2)."""
-    value = values(20000, *interval).float()
-    raw = (torch.rand(COUNT, 20000, generator=torch.Generator().manual_seed(1)) * 3) - 1.5
-    back = monotone(monotone(value, raw, GUARD, inverse=False), raw, GUARD, inverse=True)
-    assert (back - value).abs().max() < 2e-6
-    assert (back - value).abs().mean() < 1.5e-7
+def test_piecewise_inverse_is_exact(interval):
+    """(-3, -2) is where tails that are evaluated from a far knot lose 1e-3."""
+    raw, value = raw_parameters(9000, 10), values(9000, *interval)
+    for kind, limit in ((torch.float64, 1e-12), (torch.float32, 1e-6)):
+        v, r = value.to(kind), raw.to(kind)
+        assert (invert(evaluate(v, r), r) - v).abs().max() < limit
+        assert (evaluate(invert(v, r), r) - v).abs().max() < 2 * limit
 
 
-def test_inverse_in_float64_is_exact_whatever_the_parameters():
-    """The flattest pieces have a slope of 1e-3, and lose three digits of sixteen."""
-    value, raw = given(30000)
-    there = monotone(value, raw, GUARD, inverse=False)
-    assert (monotone(there, raw, GUARD, inverse=True) - value).abs().max() < 1e-11
+def test_piecewise_inverse_stays_relative_far_outside():
+    raw = raw_parameters(3000, 10).float()
+    for size in (1e2, 1e4):
+        value = values(3000, -size, size).float()
+        error = (invert(evaluate(value, raw), raw) - value).abs()
+        assert error.max() < 2e-6 * size
 
 
-@pytest.mark.parametrize("inverse", [False, True])
-def test_saturated_parameters_have_finite_gradients(inverse):
-    value, raw = given(3000, torch.float32)
-    raw = (raw.detach() * 50).requires_grad_()  # sigmoids that are 0 or 1 in float32
-    found = torch.autograd.grad(monotone(value, raw, GUARD, inverse=inverse).sum(), (value, raw))
-    assert all(part.isfinite().all() for part in found)
-    assert found[0].min() >= 0.9 * GUARD
+@pytest.mark.slow
+def test_piecewise_is_strictly_increasing():
+    raw = raw_parameters(300, 10)
+    steps = torch.linspace(-3, 3, 241, dtype=torch.float64)
+    curve = torch.stack([evaluate(step.expand(300), raw) for step in steps])
+    slopes = curve.diff(dim=0) / steps.diff()[:, None]
+    assert slopes.min() > GUARD * 0.999
+    assert slopes.max() < 1.001 / GUARD
+
+
+@pytest.mark.parametrize("kind", [torch.float32, torch.float64])
+def test_zero_parameters_are_the_identity(kind):
+    value = torch.linspace(-3, 3, 101, dtype=kind)
+    raw = torch.zeros(101, PARAMETERS, dtype=kind)
+    limit = 5e-7 if kind == torch.float32 else 1e-14
+    assert (evaluate(value, raw) - value).abs().max() < limit
+    assert (invert(value, raw) - value).abs().max() < limit
+
+
+@pytest.mark.parametrize("way", [evaluate, invert])
+@pytest.mark.slow
+def test_gradients_of_value_and_parameters(way):
+    raw = torch.randn(40, PARAMETERS, generator=torch.Generator().manual_seed(2), dtype=torch.float64)
+    value = values(40, -2.5, 2.5)
+    inputs = (value.requires_grad_(), raw.requires_grad_())
+    assert torch.autograd.gradcheck(way, inputs)
+
+
+def test_saturated_parameters_have_finite_gradients():
+    raw = raw_parameters(3000, 10).float().mul(50).requires_grad_()  # sigmoids that are 0 or 1 in float32
+    value = values(3000, -3, 3).float().requires_grad_()
+    for way in (evaluate, invert):
+        grads = torch.autograd.grad(way(value, raw).sum(), (value, raw))
+        assert all(grad.isfinite().all() for grad in grads)
+
+
+def test_inverse_in_float64_is_exact_for_the_flattest_pieces():
+    """Their slope is 1e-3, so they lose three digits of sixteen."""
+    raw, value = raw_parameters(9000, 10), values(9000, -3, 3)
+    assert (invert(evaluate(value, raw, 1e-3), raw, 1e-3) - value).abs().max() < 1e-11
 
 
 def test_nan_stays_nan():
-    value = torch.tensor([float("nan"), 0.5])
-    out = monotone(value, torch.zeros(COUNT, 2), GUARD, inverse=False)
-    assert out.isnan().tolist() == [True, False]
+    assert evaluate(torch.tensor([math.nan, 0.5]), torch.zeros(2, PARAMETERS)).isnan().tolist() == [True, False]

@@ -10,22 +10,12 @@ from pydantic import ValidationError
 from everypoint.config.models import Planes
 from everypoint.geometry import sample_resized
 from everypoint.motion.cadex import features as planes
-from everypoint.motion.cadex.features import Plane, TimeGrid
+from everypoint.motion.cadex.features import TimeGrid
 from everypoint.motion.layers.grids import DepthGrid, bilinear_rows
-from tests.unit.motion.planes.made import looked_up
 
 
 def generator(seed: int = 0) -> torch.Generator:
     return torch.Generator().manual_seed(seed)
-
-
-def plane64(resolution: int, channels: int = 3) -> Plane:
-    return Plane(resolution, channels, generator(), scale=1.0).double()
-
-
-def inner_points(count: int, seed: int = 1) -> torch.Tensor:
-    """Points of (-1, 1)^2 in float64."""
-    return torch.rand(count, 2, generator=generator(seed), dtype=torch.float64) * 2 - 1
 
 
 def gradients(value: torch.Tensor, *inputs: torch.Tensor) -> tuple[torch.Tensor, ...]:
@@ -53,51 +43,13 @@ def test_bilinear_rows_has_right_gradients_of_table_and_both_positions():
     assert torch.autograd.gradcheck(bilinear_rows, (table, rows, fa, fb))
 
 
-@pytest.mark.parametrize("resolution", [2, 5, 8])
-def test_plane_equals_grid_sample(resolution):
-    plane, ab = plane64(resolution), inner_points(200).requires_grad_()
-    fast, plain = plane(ab), looked_up(plane, ab)
-    torch.testing.assert_close(fast, plain, rtol=0, atol=1e-12)
-    for mine, theirs in zip(gradients(fast, plane.table, ab), gradients(plain, plane.table, ab)):
-        torch.testing.assert_close(mine, theirs, rtol=0, atol=1e-10)
-
-
-def test_plane_on_nodes_and_borders_gives_the_nodes_themselves():
-    size = 5
-    plane = plane64(size)
-    nodes = torch.linspace(-1, 1, size, dtype=torch.float64)
-    ab = torch.cartesian_prod(nodes, nodes)
-    torch.testing.assert_close(plane(ab), plane.table, rtol=0, atol=1e-12)
-    torch.testing.assert_close(plane(ab), looked_up(plane, ab), rtol=0, atol=1e-12)
-
-
-def test_plane_has_a_gradient_to_the_border_where_tanh_saturates():
-    plane = Plane(4, 2, generator(), scale=1.0)
-    ab = torch.tanh(torch.tensor([[40.0, -40.0], [-40.0, 0.0]]))
-    assert ab[0].tolist() == [1.0, -1.0]
-    torch.testing.assert_close(plane(ab), looked_up(plane, ab))
-    plane(ab).sum().backward()
-    touched = plane.table.grad.abs().sum(-1).reshape(4, 4) > 0
-    assert touched[3, 0]
-    assert touched[0, 1]
-    assert touched[0, 2]
-    assert int(touched.sum()) == 3
-
-
-def test_plane_gradients_against_finite_differences():
-    plane = plane64(4, channels=2)
-    ab = inner_points(12).mul(0.97).requires_grad_()
-    assert torch.autograd.gradcheck(plane, (ab,))
-
-
 @pytest.mark.parametrize("bad", [float("nan"), float("inf"), -float("inf")])
 def test_a_point_that_is_not_finite_is_no_crash_and_nan_stays_nan(bad):
-    plane, depth = Plane(4, 2, generator(), scale=1.0), DepthGrid(2, (3, 4), (12, 16))
+    depth = DepthGrid(2, (3, 4), (12, 16))
     points = torch.tensor([[bad, 0.0], [0.5, 0.5]])
-    values = plane(points)
-    assert (values[0].isnan() == points[0, 0].isnan()).all()  # infinity lies on the border, as after tanh
-    assert values[1].isfinite().all()
-    assert depth(points, torch.tensor([1, 1]))[1].isfinite()
+    values = depth(points, torch.tensor([1, 1]))
+    assert values[0].isnan() == points[0, 0].isnan()  # infinity lies on the border
+    assert values[1].isfinite()
 
 
 @pytest.mark.parametrize("options", [{"plane_resolutions": (1,)}, {"plane_resolutions": ()}])

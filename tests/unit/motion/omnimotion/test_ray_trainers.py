@@ -135,8 +135,8 @@ def test_the_depth_term_reads_the_other_frame_at_the_match():
 
 
 @pytest.mark.slow
-def test_one_depth_a_pixel_may_start_with_what_moves_in_front(monkeypatch):
-    matches = square_matches(monkeypatch)
+def test_one_depth_a_pixel_may_start_with_what_moves_in_front():
+    matches = square_matches()
     plain = preset("pixels")
     nearer = plain.model_copy(update={"model": plain.model.model_copy(update={"motion_nearer": 0.2})})
     maps, flat = (run.prepare(matches, one, "cpu", 0).model.depth.maps() for one in (nearer, plain))

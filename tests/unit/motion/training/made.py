@@ -14,8 +14,6 @@ from everypoint.config.models import Cadex
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.config.trackers import ModelPreset
 from everypoint.motion import fit as run
-from everypoint.motion.training import warm_start
-from everypoint.motion.training.camera import camera_motion
 from everypoint.motion.training.trainer import Trainer
 
 SIZE = (32, 48)
@@ -119,18 +117,9 @@ def _matches() -> Matches:
     return camera_matches(square=(1.5, 0.5))
 
 
-@functools.cache
-def square_world() -> tuple[Matches, np.ndarray]:
-    """Matches of six frames in which the square moves, and the camera's motion for seed 0, which takes seconds."""
-    matches = camera_matches(frames=6, per_pair=1500, square=(2.0, 1.0))
-    return matches, camera_motion(matches, 0)
-
-
-def square_matches(monkeypatch) -> Matches:
-    """Those matches, for a test that fits no other camera; it gets the one that was fitted before."""
-    matches, camera = square_world()
-    monkeypatch.setattr(warm_start, "camera_motion", lambda *_: camera)
-    return matches
+def square_matches() -> Matches:
+    """Many matches of six frames in which the square moves."""
+    return camera_matches(frames=6, per_pair=1500, square=(2.0, 1.0))
 
 
 def trainer(preset: ModelPreset | None = None, seed: int = 0, device: str = "cpu") -> Trainer:

@@ -14,9 +14,8 @@ from torch.utils._python_dispatch import TorchDispatchMode
 from everypoint.base.artifacts.checkpoint import Checkpoints
 from everypoint.errors import EXIT_TRY_AGAIN, TrainingError
 from everypoint.motion.cadex.training import CadexTrainer
-from everypoint.motion.training import camera
 from everypoint.motion.training.loop import Fitting
-from tests.unit.motion.training.made import STEPS, camera_matches, jsonl, same_state, tiny_preset, trainer
+from tests.unit.motion.training.made import STEPS, jsonl, same_state, tiny_preset, trainer
 
 Hook = Callable[[CadexTrainer, int], None]
 
@@ -345,11 +344,8 @@ class Sums(TorchDispatchMode):
         return function(*args, **(kwargs or {}))
 
 
-def test_gradients_are_added_up_in_a_fixed_order_whatever_the_threads(monkeypatch):
-    monkeypatch.setattr(camera, "ADJUSTMENT_STEPS", 2)
-    matches = camera_matches(frames=3, per_pair=50)
+def test_gradients_are_added_up_in_a_fixed_order_whatever_the_threads():
     with Sums() as mode:
-        camera.adjust(matches, camera.camera_affines(matches), 0)
         trainer(tiny_preset()).step(0)
     assert mode.found == []
 

@@ -21,7 +21,7 @@ from tests.plugins import install
 from tests.unit.motion.training.made import same_state
 from tests.unit.motion.training.test_captured import recorded
 from tests.unit.motion.training.test_no_sync import trainer_of
-from tests.unit.motion.training.test_plugins import error, moved, quick_camera  # noqa: F401 - a fixture
+from tests.unit.motion.training.test_plugins import error, moved
 
 
 class Scaled(torch.nn.Module):

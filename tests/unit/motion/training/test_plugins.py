@@ -18,11 +18,6 @@ from tests.unit.motion.training.test_no_sync import FROM_TRACKS, trainer_of, wat
 TRAINERS = ["omnimotion", "omnimotion-depth", "cadex", *FROM_TRACKS]
 
 
-@pytest.fixture(autouse=True)
-def quick_camera(monkeypatch):
-    monkeypatch.setattr("everypoint.motion.training.camera.ADJUSTMENT_STEPS", 1)
-
-
 def everything(batch):
     back = batch.model.from_canonical(batch.canonical, batch.j)
     return batch.step * batch.visible * ((back - batch.xy_j).norm(dim=-1) + batch.depth - batch.predicted_depth)

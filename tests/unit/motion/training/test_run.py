@@ -20,20 +20,12 @@ from everypoint.motion import fit as run
 from everypoint.motion.cadex.training import CadexTrainer
 from everypoint.motion.files import load_model
 from everypoint.motion.fit import optimize, prepare
-from everypoint.motion.training import camera
 from tests.unit.base.artifacts.made import save_video
 from tests.unit.motion.training.made import camera_matches, jsonl, same_state, table, tiny_preset
 from tests.unit.trackers.worlds import exact_store, queries_of, scene, truth_of
 
 CPU = torch.device("cpu")
 FRAMES = 8
-
-
-@pytest.fixture(autouse=True)
-def quick_camera(monkeypatch) -> None:
-    """The camera's fit has its own tests."""
-    monkeypatch.setattr(camera, "ADJUSTMENT_BATCH", 1024)
-    monkeypatch.setattr(camera, "ADJUSTMENT_STEPS", 100)
 
 
 def video(folder: Path, frames: int, size: tuple[int, int]) -> Path:

@@ -6,15 +6,13 @@ import numpy as np
 import pytest
 
 from everypoint.base.artifacts.matches import Matches
-from everypoint.motion.training.camera import adjust, camera_affines, camera_motion, is_sane, robust_affine
-from everypoint.motion.training.warm_start import depth_from_motion, motion_residual, nearer_by_motion
+from everypoint.motion.training.camera import camera_affines, distances_from_camera, robust_affine
+from everypoint.motion.training.warm_start import depth_from_motion, nearer_by_motion
 from tests.unit.motion.training.made import (
-    SQUARE,
     apply,
     camera_matches,
     camera_path,
     square_matches,
-    square_world,
     table,
 )
 
@@ -47,7 +45,7 @@ def test_robust_affine_recovers_the_map_among_outliers(kind, share, count):
 
 def test_robust_affine_without_noise_is_exact():
     a = np.random.default_rng(0).uniform([0, 0], [47, 31], (50, 2))
-    np.testing.assert_allclose(robust_affine(a, apply(KNOWN, a)), KNOWN, atol=1e-9)
+    np.testing.assert_allclose(robust_affine(a, apply(KNOWN, a)), KNOWN, atol=1e-6)  # OpenCV takes float32 points
 
 
 @pytest.mark.parametrize(
@@ -120,33 +118,17 @@ def test_a_missing_step_counts_as_a_still_camera_and_the_rest_goes_on(keep):
 @pytest.mark.slow
 def test_no_adjacent_pairs_at_all():
     matches = camera_matches(frames=6, gaps=(3,), square=(2.0, 0.0))
-    camera = camera_motion(matches, seed=0)
-    assert is_sane(camera, matches.size)
-    assert np.isfinite(motion_residual(matches, camera)).all()
-    depth = depth_from_motion(matches, motion_residual(matches, camera), (4, 6), 0.5)
+    depth = depth_from_motion(matches, (4, 6), 0.5)
     np.testing.assert_array_equal(depth, np.zeros((6, 4, 6)))  # no evidence within the largest gap: flat
 
 
 # ------------------------------------------------------------------------------------------------ residual, depth
 
 
-def test_residual_is_the_distance_to_the_camera_over_the_root_of_the_gap():
-    matches = camera_matches(frames=5, gaps=(1, 4), square=(2.0, 1.0))
-    residual = motion_residual(matches, camera_path(5))
-    gap = np.abs(np.diff(matches.pairs, axis=1)[:, 0])[matches.rows_pair]
-    left, right, top, low = SQUARE
-    xy = matches.xy_i
-    moving = (xy[:, 0] > left) & (xy[:, 0] < right) & (xy[:, 1] > top) & (xy[:, 1] < low)
-    margin = (xy[:, 0] > left - 0.1) & (xy[:, 0] < right + 0.1) & (xy[:, 1] > top - 0.1) & (xy[:, 1] < low + 0.1)
-    expected = np.hypot(2.0, 1.0) * np.sqrt(gap)  # gap * speed / sqrt(gap)
-    np.testing.assert_allclose(residual[moving], expected[moving], atol=0.06)
-    assert residual[~margin].max() < 0.06  # fixed point: 1/64 px at both ends
-
-
 @pytest.mark.slow
 def test_what_moves_by_itself_starts_in_front():
-    matches, camera = square_world()
-    depth = depth_from_motion(matches, motion_residual(matches, camera), (8, 12), 0.5)  # cells of 4 px
+    matches = square_matches()
+    depth = depth_from_motion(matches, (8, 12), 0.5)  # cells of 4 px
     assert depth.shape == (6, 8, 12)
     assert depth.dtype == np.float32
     inside, outside = depth[:, 3:5, 4:6], np.concatenate([depth[:, :, :1], depth[:, :, -2:]], axis=2)
@@ -158,7 +140,7 @@ def test_what_moves_by_itself_starts_in_front():
 @pytest.mark.slow
 def test_a_still_picture_starts_flat():
     matches = camera_matches(frames=4, per_pair=800)
-    depth = depth_from_motion(matches, motion_residual(matches, camera_motion(matches, seed=0)), (8, 12), 0.5)
+    depth = depth_from_motion(matches, (8, 12), 0.5)
     assert np.abs(depth).max() < 0.05
 
 
@@ -166,8 +148,7 @@ def test_a_still_picture_starts_flat():
 def test_cells_without_matches_have_a_depth():
     a = np.random.default_rng(0).uniform([0, 0], [10, 10], (100, 2))
     matches = table({(0, 1): (a, a + 1), (1, 0): (a + 1, a)}, 3)
-    camera = camera_motion(matches, seed=0)
-    depth = depth_from_motion(matches, motion_residual(matches, camera), (8, 12), 0.5)
+    depth = depth_from_motion(matches, (8, 12), 0.5)
     assert np.isfinite(depth).all()
 
 
@@ -177,8 +158,8 @@ STILL = np.s_[:, :, 5]
 
 @pytest.mark.slow
 @pytest.mark.parametrize("prior", [None, np.full((6, 1, 1), 5.0, np.float16)], ids=["none", "constant"])
-def test_a_prior_that_knows_nothing_gets_what_moves_in_front(prior, monkeypatch):
-    depth, mask = nearer_by_motion(prior, None, square_matches(monkeypatch), 0.2, seed=0)
+def test_a_prior_that_knows_nothing_gets_what_moves_in_front(prior):
+    depth, mask = nearer_by_motion(prior, None, square_matches(), 0.2)
     unit = 1 if prior is None else 5
     assert depth.shape == (6, 4, 6)
     assert depth.dtype == np.float32
@@ -190,11 +171,11 @@ def test_a_prior_that_knows_nothing_gets_what_moves_in_front(prior, monkeypatch)
 
 
 @pytest.mark.slow
-def test_a_prior_that_knows_more_keeps_its_cells_and_its_mask(monkeypatch):
+def test_a_prior_that_knows_more_keeps_its_cells_and_its_mask():
     random = np.random.default_rng(0)
     prior, mask = random.uniform(1, 9, (6, 16, 24)).astype(np.float16), random.random((6, 16, 24)) < 0.5
-    depth, known = nearer_by_motion(prior, mask, square_matches(monkeypatch), 0.2, seed=0)
-    flat, _ = nearer_by_motion(None, None, square_matches(monkeypatch), 0.2, seed=0)
+    depth, known = nearer_by_motion(prior, mask, square_matches(), 0.2)
+    flat, _ = nearer_by_motion(None, None, square_matches(), 0.2)
     ratio = depth / prior
     np.testing.assert_array_equal(known, mask)
     np.testing.assert_allclose(ratio[:, :, -1], np.repeat(flat[:, :, -1], 4, 1), atol=0.01)  # still: the prior's own
@@ -206,52 +187,22 @@ def test_a_prior_that_knows_more_keeps_its_cells_and_its_mask(monkeypatch):
 def test_a_coarser_prior_is_cut_into_the_cells_of_the_motion():
     prior = np.stack([[[1.0, 2.0, 4.0]]] * 4)  # [4, 1, 3]
     mask = np.stack([[[True, False, True]]] * 4)
-    depth, known = nearer_by_motion(prior, mask, camera_matches(frames=4, per_pair=800), 0.2, seed=0)
+    depth, known = nearer_by_motion(prior, mask, camera_matches(frames=4, per_pair=800), 0.2)
     columns = np.repeat([1.0, 2.0, 4.0], 2)
     np.testing.assert_allclose(depth, np.broadcast_to(columns, (4, 4, 6)), rtol=0.03)  # nothing moves by itself
     np.testing.assert_array_equal(known, np.broadcast_to(np.repeat([True, False, True], 2), (4, 4, 6)))
 
 
-def homography_path(frames: int) -> np.ndarray:
-    """A camera that pans with perspective: homographies [T, 3, 3] of index coordinates into frame 0."""
-    path = np.repeat(np.eye(3)[None], frames, axis=0)
-    for t in range(frames):
-        path[t] += t * np.array([[0.004, -0.006, 2.0], [0.005, 0.002, -0.8], [2e-4, -1e-4, 0.0]])
-    return path
+def test_distances_are_those_from_a_camera_that_pans_with_perspective():
+    homography = np.array([[1.02, -0.03, 6.0], [0.02, 1.01, -2.0], [1e-3, -5e-4, 1.0]])
+    a = np.random.default_rng(3).uniform([0, 0], [47, 31], (400, 2))
+    lifted = a @ homography[:, :2].T + homography[:, 2]
+    own = np.where(a[:, :1] < 15, [3.0, 4.0], 0)  # a third moves by itself
+    distances = distances_from_camera(a, lifted[:, :2] / lifted[:, 2:] + own)
+    np.testing.assert_allclose(distances, np.linalg.norm(own, axis=1), atol=1e-3)  # OpenCV fits in single precision
 
 
-def project(homography: np.ndarray, xy: np.ndarray) -> np.ndarray:
-    lifted = xy @ homography[:, :2].T + homography[:, 2]
-    return lifted[:, :2] / lifted[:, 2:]
-
-
-@pytest.mark.slow
-def test_adjustment_finds_homographies_where_a_chain_of_affine_maps_drifts():
-    path, random, pairs = homography_path(6), np.random.default_rng(3), {}
-    for i in range(6):
-        for j in range(6):
-            if abs(i - j) in (1, 2, 4):
-                a = random.uniform([0, 0], [47, 31], (400, 2))
-                b = project(np.linalg.inv(path[j]) @ path[i], a)
-                b[:80] += random.uniform(-6, 6, (80, 2))  # a fifth moves by itself
-                inside = (b >= 0).all(1) & (b <= [47, 31]).all(1)
-                pairs[i, j] = (a[inside], b[inside])
-    matches = table(pairs, 6)
-    chain = camera_affines(matches)
-    adjusted = adjust(matches, chain, seed=0)
-
-    def drift(camera: np.ndarray) -> float:
-        relative, truth = np.linalg.inv(camera[0]) @ camera[5], np.linalg.inv(path[0]) @ path[5]
-        inner = np.array([[20.0, 10.0], [40.0, 20.0], [30.0, 28.0]])
-        return float(np.abs(project(relative, inner) - project(truth, inner)).max())
-
-    assert drift(adjusted) < 0.15 < drift(chain)
-
-
-def test_a_camera_that_broke_down_is_not_sane():
-    good = homography_path(4)
-    assert is_sane(good, (32, 48))
-    for breakage in ([[0, 0, 0], [0, 0, 0], [-0.05, 0, 0]], [[0, 0, 1e4], [0, 0, 0], [0, 0, 0]]):
-        bad = good.copy()
-        bad[2] += np.array(breakage)
-        assert not is_sane(bad, (32, 48))
+@pytest.mark.parametrize("count", [0, 3, 60])
+def test_matches_that_fix_no_homography_have_finite_distances(count):
+    a = np.full((count, 2), 5.0)
+    np.testing.assert_array_equal(distances_from_camera(a, a + 1), np.zeros(count))

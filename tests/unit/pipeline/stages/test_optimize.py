@@ -7,7 +7,6 @@ import torch
 
 from everypoint.base.artifacts.folder import sha256_of
 from everypoint.base.artifacts.matches import save_matches
-from everypoint.motion.training import camera
 from everypoint.pipeline.plan.preset_jobs import optimize_job
 from everypoint.pipeline.stages import optimize
 from tests.unit.motion.training.made import camera_matches
@@ -22,8 +21,7 @@ def same_threads_afterwards():
 
 
 @pytest.mark.slow
-def test_the_model_does_not_depend_on_the_number_of_threads(tmp_path, monkeypatch):
-    monkeypatch.setattr(camera, "ADJUSTMENT_STEPS", 20)
+def test_the_model_does_not_depend_on_the_number_of_threads(tmp_path):
     matches = camera_matches(frames=6, gaps=(1, 2), square=(2.0, 0.0))
     save_matches(tmp_path / "matches.npz", matches)
     frames = video(tmp_path / "frames", 6, matches.size)

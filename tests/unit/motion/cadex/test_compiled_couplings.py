@@ -1,12 +1,10 @@
-"""The chain as one operation against the plain bijection: forward, every gradient, in parts, and with bad values."""
+"""The compiled chain against the plain bijection: forward, every gradient, in parts, and with bad values."""
 
 from __future__ import annotations
 
 import pytest
 import torch
 
-from everypoint.motion.cadex import fused
-from everypoint.motion.cadex.bijection import Bijection
 from tests.unit.motion.cadex.made_cadex import bijection, box_points
 
 FRAMES, COUNT = 5, 60
@@ -17,29 +15,9 @@ def frames(count: int = COUNT) -> tuple[torch.Tensor, torch.Tensor]:
     return tuple(torch.randint(FRAMES, (count,), generator=generator) for _ in range(2))
 
 
-def plain(made: Bijection, points: torch.Tensor, i: torch.Tensor, j: torch.Tensor) -> torch.Tensor:
-    """The plain twin."""
-    parts = Bijection.frame_parts(made)
-    return Bijection.local(made, Bijection.canonical(made, points, i, parts), j, parts)
-
-
 def gradients(value: torch.Tensor, *inputs: torch.Tensor) -> tuple[torch.Tensor, ...]:
     weight = torch.randn(value.shape, generator=torch.Generator().manual_seed(9), dtype=value.dtype)
     return torch.autograd.grad((value * weight).sum(), inputs)
-
-
-@pytest.mark.parametrize("at_once", [8192, 10])
-@pytest.mark.parametrize("wild", [0.0, 1.0, 3.0])
-def test_forward_and_gradients_are_those_of_the_plain_bijection(at_once, wild, monkeypatch):
-    monkeypatch.setattr(fused, "POINTS_AT_ONCE", at_once)
-    made = bijection(FRAMES, wild=wild, blocks=6).double()
-    points, (i, j) = box_points(COUNT).requires_grad_(), frames()
-    ours, theirs = made.carry(points, i, j, made.frame_parts()), plain(made, points, i, j)
-    torch.testing.assert_close(ours, theirs, rtol=0, atol=1e-11)
-    inputs = (points, *made.parameters())
-    for mine, other in zip(gradients(ours, *inputs), gradients(theirs, *inputs), strict=True):
-        assert (mine - other).abs().max() <= 1e-9 * max(float(other.abs().max()), 1e-3)
-        assert wild == 0 or other.abs().max() > 0
 
 
 @pytest.mark.parametrize("wild", [0.3, 1.0])
@@ -55,44 +33,21 @@ def test_compiled_loops_agree_with_torch(wild, monkeypatch):
         assert (ours - theirs).norm() <= 1e-3 * theirs.norm() + 1e-5  # float32, through 12 couplings
 
 
-def test_gradients_of_the_published_size():
-    made = bijection(25, wild=1.0, full=True).double()
-    points, (i, j) = box_points(COUNT).requires_grad_(), frames()
-    inputs = (points, *made.parameters())
-    ours = gradients(made.carry(points, i, j, made.frame_parts()), *inputs)
-    theirs = gradients(plain(made, points, i, j), *inputs)
-    for mine, other in zip(ours, theirs, strict=True):
-        assert (mine - other).abs().max() <= 1e-9 * float(other.abs().max())
-
-
 @pytest.mark.slow
 def test_gradients_against_finite_differences():
     made = bijection(FRAMES, wild=1.0, blocks=2, plane_resolutions=(3,), plane_channels=2, time_channels=2).double()
     points, (i, j) = (box_points(4) * 0.4).requires_grad_(), frames(4)
     assert torch.autograd.gradcheck(lambda at: made.carry(at, i, j, made.frame_parts()), (points,))
-    blocks = made.frame_parts()
-    flat = tuple(tensor.detach().requires_grad_() for block in blocks for tensor in block)
-    route = made._route(to=True, back=True)
-    assert torch.autograd.gradcheck(
-        lambda *given: fused.run(route, points.detach().t(), torch.stack([i, j]), fused.grouped(given)),
-        flat,
-    )
-
-
-@torch.no_grad()
-def test_carry_is_there_and_back():
-    made, (i, j) = bijection(FRAMES, wild=2.0), frames()
-    points, parts = box_points(COUNT), made.frame_parts()
-    both = made.local(made.canonical(points, i, parts), j, parts)
-    assert torch.equal(made.carry(points, i, j, parts), both)
 
 
 @pytest.mark.slow
-def test_what_is_carried_in_parts_does_not_depend_on_them(monkeypatch):
+@pytest.mark.parametrize("compiled", [("cpu",), ()])
+def test_what_is_carried_in_parts_does_not_depend_on_them(compiled, monkeypatch):
+    monkeypatch.setattr("everypoint.motion.layers.couplings.COMPILED", compiled)
     made, (i, j), found = bijection(FRAMES, wild=1.0), frames(), []
     points = box_points(COUNT)
     for at_once in (8192, 11, 1):
-        monkeypatch.setattr(fused, "POINTS_AT_ONCE", at_once)
+        monkeypatch.setattr("everypoint.motion.cadex.bijection.POINTS_AT_ONCE", at_once)
         out = made.carry(points, i, j, made.frame_parts())
         found.append((out.detach(), *gradients(out, *made.parameters())))
     for other in found[1:]:
@@ -100,7 +55,9 @@ def test_what_is_carried_in_parts_does_not_depend_on_them(monkeypatch):
             torch.testing.assert_close(mine, theirs, rtol=1e-4, atol=1e-6)
 
 
-def test_no_points():
+@pytest.mark.parametrize("compiled", [("cpu",), ()])
+def test_no_points(compiled, monkeypatch):
+    monkeypatch.setattr("everypoint.motion.layers.couplings.COMPILED", compiled)
     made = bijection(FRAMES)
     none = torch.empty(0, 3, dtype=torch.float64, requires_grad=True)
     out = made.carry(none, *(torch.empty(0, dtype=torch.long) for _ in range(2)), made.frame_parts())
@@ -109,7 +66,9 @@ def test_no_points():
 
 
 @pytest.mark.parametrize("bad", [float("nan"), float("inf"), -float("inf")])
-def test_a_point_that_is_not_finite_harms_no_other_and_does_not_crash(bad):
+@pytest.mark.parametrize("compiled", [("cpu",), ()])
+def test_a_point_that_is_not_finite_harms_no_other_and_does_not_crash(bad, compiled, monkeypatch):
+    monkeypatch.setattr("everypoint.motion.layers.couplings.COMPILED", compiled)
     made, frame = bijection(FRAMES, wild=1.0), torch.tensor([1, 2])
     points = torch.tensor([[bad, 0.1, 0.2], [0.3, 0.1, 0.2]], dtype=torch.float64)
     out = made.carry(points, frame, frame.flip(0), made.frame_parts())
