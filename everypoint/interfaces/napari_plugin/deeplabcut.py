@@ -21,7 +21,7 @@ class Tracker(models.TrackingModel):
     """One preset. Occluded points get no row, because merging would make labels of them."""
 
     preset: str
-    info_text = "everypoint needs no GPU. draft is the fastest, best the most thorough.\nOccluded points are left out."
+    info_text = "everypoint needs no GPU. draft and live are its faster presets.\nOccluded points are left out."
 
     def load_model(self, device: str) -> None:
         """Nothing: the preset loads what it needs."""
@@ -81,6 +81,6 @@ class Tracker(models.TrackingModel):
         return (True, "") if len(outputs.keypoints) else (False, "no point is placed in the reference frame")
 
 
-for _preset in ("quick", "draft", "live", "best"):
+for _preset in ("quick", "draft", "live"):
     _name = "everypoint" if _preset == "quick" else f"everypoint {_preset}"
     models.register_backbone(_name)(type(_preset.title(), (Tracker,), {"name": _name, "preset": _preset}))

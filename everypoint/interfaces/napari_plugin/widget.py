@@ -34,7 +34,7 @@ class TrackPoints(widgets.Container):
         self._again = self._showing = False
         self.tracks: Tracks | None = None
         self.video = widgets.create_widget(annotation=Image, label="Video")
-        self.preset = widgets.ComboBox(choices=["draft", "live", "quick", "best"], value="quick", label="Preset")
+        self.preset = widgets.ComboBox(choices=["draft", "live", "quick"], value="quick", label="Preset")
         self.place, self.start = widgets.PushButton(text="Click points"), widgets.PushButton(text="Track")
         self.file = widgets.FileEdit(mode="w", filter="*.csv *.npz", label="File", value=Path("tracks.csv"))
         self.keep, self.status = widgets.PushButton(text="Save", enabled=False), widgets.Label()
