@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections import OrderedDict
 from collections.abc import Callable, Hashable, Sequence
 from typing import Generic, TypeVar
+
+from cachetools import LRUCache
 
 Value = TypeVar("Value")
 
@@ -13,17 +14,12 @@ class FeatureCache(Generic[Value]):
     """The ``capacity`` values that were used last. Missing ones are computed in one batch."""
 
     def __init__(self, capacity: int) -> None:
-        self._capacity = capacity
-        self._values: OrderedDict[Hashable, Value] = OrderedDict()
+        self._values = LRUCache[Hashable, Value](max(capacity, 1))
 
     def get(self, keys: Sequence[Hashable], compute: Callable[[list[int]], Sequence[Value]]) -> list[Value]:
         """The values of ``keys``. ``compute`` gets the indices of the missing ones among them."""
-        missing = [index for index, key in enumerate(keys) if key not in self._values]
-        if missing:
-            self._values.update(zip((keys[index] for index in missing), compute(missing), strict=True))
-        found = [self._values[key] for key in keys]
-        for key in keys:
-            self._values.move_to_end(key)
-        while len(self._values) > self._capacity:
-            self._values.popitem(last=False)
-        return found
+        found = {key: self._values[key] for key in keys if key in self._values}
+        if missing := [index for index, key in enumerate(keys) if key not in found]:
+            found.update(zip((keys[index] for index in missing), compute(missing), strict=True))
+        self._values.update((key, found[key]) for key in keys)
+        return [found[key] for key in keys]

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import cv2
 import numpy as np
+from cachetools import FIFOCache
 
 from everypoint.config.flow import Dis
 from everypoint.correspondences.flow.coarse import CoarseFlow, added, enlarge, pack, scaled
@@ -28,7 +29,7 @@ _PRESETS = {
     "medium": cv2.DISOPTICAL_FLOW_PRESET_MEDIUM,
 }
 Read = Callable[[int, int], CoarseFlow]  # of a source and a target
-Greys = dict[tuple[int, ...], dict[int, np.ndarray]]  # size -> frame -> its luma; the grids of a session share them
+Greys = dict[tuple[int, ...], FIFOCache]  # size -> frame -> its luma; the grids of a session share them
 SMALLEST_SIDE = 32  # below this the coarsest level of the search holds no patch; frames are enlarged to it
 GREYS_HELD = 100  # frames: more than the longest gap of a usual plan, both ways
 SMOOTHNESS, SMOOTHNESS_NEAR = 20.0, 10.0  # OpenCV's alpha: its default, and ours for neighbouring frames
@@ -66,14 +67,12 @@ class _Grid:
         self.search.setVariationalRefinementAlpha(alpha := SMOOTHNESS_NEAR if near else SMOOTHNESS)
         if quality == "lean":
             self.search = CompiledDis(*(POLISH if full else LEAN), alpha)
-        self._greys = greys.setdefault(self.size, {})
+        self._greys = greys.setdefault(self.size, FIFOCache(GREYS_HELD))
         self._again = functools.partial(_Grid, quality, sides, greys, full=full, near=near)
 
     def grey(self, frames: np.ndarray, index: int) -> np.ndarray:
         """The luma of a frame of [T, H, W, 3], uint8 [h, w]."""
         if index not in self._greys:
-            if len(self._greys) >= GREYS_HELD:
-                del self._greys[next(iter(self._greys))]
             grey = cv2.cvtColor(np.ascontiguousarray(frames[index]), cv2.COLOR_RGB2GRAY)
             way = cv2.INTER_AREA if self.size[0] < grey.shape[0] else cv2.INTER_LINEAR
             self._greys[index] = cv2.resize(grey, self.size[::-1], interpolation=way)

@@ -37,7 +37,6 @@ from everypoint.pipeline.clip.queries import grid_queries
 from everypoint.pipeline.clip.runs import run_inputs
 
 if TYPE_CHECKING:
-    from everypoint.applications.segmentation.objects import Objects
     from everypoint.config.user import Config
     from everypoint.pipeline.clip.footage import Footage
 
@@ -241,10 +240,6 @@ class Opened:
     def track(self, marked: Sequence[Marked]) -> Tracks:
         """The final tracks of points in all frames."""
         return self.tracks.track(marked, range(self.meta.frames))
-
-    def known_objects(self, *, wait: bool = True) -> Objects | None:
-        """See :meth:`ObjectTool.known`."""
-        return self.objects.known(wait=wait)
 
     def save(self) -> list[str]:
         """Save the document, and return the names of the files that were written."""

@@ -206,4 +206,4 @@ def test_following_is_stopped_and_goes_on(visit, video, monkeypatch):
     page.click("#object")
     page.click("#object-follow")
     expect(page.locator("#object-follow")).to_be_hidden()
-    assert overlap(made.OPENED[-1].known_objects()[11] > 0, car(PARTS[11])) > 0.9
+    assert overlap(made.OPENED[-1].objects.known()[11] > 0, car(PARTS[11])) > 0.9
