@@ -15,6 +15,7 @@ STEP_FRAMES = 64  # key frames that `quick` reads in one step of its sweep
 LAG_FRAMES = 16  # among them, the look-ahead, which the next step decides
 SINGLE_STEP_FRAMES, LARGE_SINGLE_STEP_FRAMES = 160, 96  # key frames of a video that is tracked at once
 STEP_MB = 500.0  # of all frames of a step, also those between its key frames, which the tracker reads many times
+CACHED_STEPS_MB = 2500.0  # of the prepared steps that the viewer and an opened clip keep for further points
 SPILL_BYTES = 2e9  # of flows on disk, and again of features, for the steps that are passed in both directions
 SWEPT_POINTS_AT_ONCE, SWEPT_POINT_MB = 4096, 0.23  # of `quick` in a long video, and the memory of each
 SUPPORT_POINTS, SUPPORT_EVERY_FRAMES = 800, 8  # of `quick`: so many start in every n-th key frame

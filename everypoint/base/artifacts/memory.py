@@ -1,4 +1,4 @@
-"""How much memory the machine and its control groups leave."""
+"""How much memory the machine, its control groups and the limits of this process leave."""
 
 import contextlib
 import re
@@ -9,9 +9,16 @@ import psutil
 
 
 def free_memory(root: Path = Path("/")) -> int:
-    """Bytes that this process may still use: the machine's free memory, or what its control groups leave."""
+    """Bytes that this process may still use: the machine's free memory, or what its limits leave."""
     free = psutil.virtual_memory().available
-    return max(0, min([free, *(limit - used for limit, used in control_groups(root))]))
+    return max(0, min([free, *(limit - used for limit, used in (*control_groups(root), *process_limits(root)))]))
+
+
+def process_limits(root: Path) -> Iterator[tuple[int, int]]:
+    """The limits of ``ulimit -d`` and ``ulimit -v`` where they are set, each with the bytes in use; see proc(5)."""
+    for limit, used in ("data size", "VmData"), ("address space", "VmSize"):
+        if most := _sum(root / "proc/self/limits", f"Max {limit} +"):
+            yield most, 1024 * _sum(root / "proc/self/status", rf"{used}:\s+")
 
 
 def control_groups(root: Path) -> Iterator[tuple[int, int]]:

@@ -23,7 +23,7 @@ from everypoint.base.track_arrays import TracksWithError
 from everypoint.config.applications.measure import Lens
 from everypoint.config.applications.reconstruction import GeometryOptions
 from everypoint.config.applications.segmentation import Segmentation
-from everypoint.config.cost import Size
+from everypoint.config.cost import CACHED_STEPS_MB, TORCH_MB, Size
 from everypoint.config.load import checked
 from everypoint.config.presets import load_preset
 from everypoint.config.sections import PaintOptions
@@ -159,7 +159,7 @@ class Clip:
             device=place,
             threads=threads or processors(),
             unfinished=unfinished,
-            keep=_windows_that_fit(frames, preset) if reuse else 0,
+            keep=_steps_to_cache(frames, preset) if reuse else 0,
         )
         self._object_tracker: tuple[Objects, ClipTracker] | None = None
 
@@ -483,8 +483,8 @@ class Clip:
         return Dense(**vars(dense_tracks(self.unrefined.tracker, self.model, frame, self.footage.config.seed)))
 
 
-def _windows_that_fit(frames: np.ndarray, preset: Preset) -> int:
-    """How many steps of a long video can be cached in the free memory."""
+def _steps_to_cache(frames: np.ndarray, preset: Preset) -> int:
+    """How many prepared steps of a long video stay in memory for further calls."""
     steps = Steps(np.arange(len(frames)), frames.shape[1:3], frame_bytes=1)  # at most; not all are key frames
-    one = costs.tracks(Size(len(steps.frames(0)), *frames.shape[1:3]), preset, costs.POINTS_AT_ONCE)
-    return min(len(steps), int(free_memory() / (1e6 * one.megabytes)))
+    one = costs.tracks(Size(len(steps.frames(0)), *frames.shape[1:3]), preset, 1).megabytes - TORCH_MB
+    return min(len(steps), int(min(CACHED_STEPS_MB, free_memory() / 3e6) / max(one, 1)))

@@ -13,10 +13,11 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.memory import free_memory
 from everypoint.base.host import progress
 from everypoint.base.host.background import ReadAhead
 from everypoint.base.track_arrays import Follow
-from everypoint.config.cost import LAG_FRAMES, STEP_FRAMES
+from everypoint.config.cost import HELD_MB, LAG_FRAMES, STEP_FRAMES
 from everypoint.config.features import FeatureMethod
 from everypoint.config.trackers import FlowPreset, WalkPreset
 from everypoint.config.tracking.semantic import KEPT_WINDOWS
@@ -47,6 +48,7 @@ Times = np.ndarray  # int [n], the numbers that some frames have in the whole vi
 WHITENED_FRAMES = 16  # spread over a long video, from which the whitening of its features is estimated
 LONG_FRAMES = 256  # of a video, above which a pan gets fewer key frames, and their search shows its progress
 NOT_SEARCHED = "not-searched"  # an empty file among the checkpoints
+FLOWS_SHARE = 0.7  # of the free memory, beyond which flows are dropped and computed again
 FLOWS_DONE, FEATURES_DONE = 0.55, 0.91  # shares of the time until points are followed
 
 
@@ -111,7 +113,7 @@ class FlowPreparation:
         if (flow := self._preset.live_flow) is None:
             return None
         plan = plan_pairs(len(inputs.frames), flow.gaps)
-        return LiveFlows(inputs.frames, flow, plan)
+        return LiveFlows(inputs.frames, flow, plan, min(HELD_MB, FLOWS_SHARE * free_memory() / 1e6))
 
     def _complete(self, live: LiveFlows, times: Times, threads: int) -> None:
         """Compute those flows of a step that no open step has, and that were not kept the last time."""
@@ -308,12 +310,11 @@ class Preparation(FlowPreparation):
         if self._is_step(times) and not self._preset.semantic_everywhere:
             return inputs
         options = options.for_frames(size)
-        region = times[0] if cropped else None  # each step has its own
-        names = [(region, t) for t in times]
+        owner = times[0] if cropped else None  # a region belongs to one step, but all steps share the whole frames
+        cache_keys = [(owner, t) for t in times]
         offset = -int(np.searchsorted(self.key_times, times[0])) % options.every
-        keys = LiveKeyFrames(
-            inputs.frames, options, self._device, self._note_missing_weights, self._semantic_frames, names, offset
-        )
+        cache = {"cache": self._semantic_frames, "names": cache_keys, "offset": offset}
+        keys = LiveKeyFrames(inputs.frames, options, self._device, self._note_missing_weights, **cache)
         return replace(inputs, key_frames=keys)
 
     def _note_missing_weights(self) -> None:

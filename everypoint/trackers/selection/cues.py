@@ -23,7 +23,7 @@ from everypoint.trackers.chaining.cycle import Flows
 from everypoint.trackers.confidence.regression import Predictors
 from everypoint.trackers.selection.candidates import Candidate
 from everypoint.trackers.selection.outline import Outlines
-from everypoint.trackers.selection.support import SupportBlock, support_cues
+from everypoint.trackers.selection.support import SupportBlock, SupportCues
 from everypoint.trackers.selection.twins import colours_at, twin_cues
 
 UNIT_CELLS = 256  # a unit of length is a pixel of a frame with this many pixels squared, as in TAP-Vid's metrics
@@ -79,7 +79,8 @@ class Cues:
         flows: Flows | None = None,
         support: Sequence[SupportBlock] = (),
     ) -> None:
-        self.images, self._features, self._flows, self._support = images, features, flows, support
+        self.images, self._features, self._flows = images, features, flows
+        self._support = SupportCues(support) if support else None
         self.size = images.shape[1], images.shape[2]
         self.unit = unit_px(self.size)
 
@@ -112,7 +113,7 @@ class Cues:
         if self._flows is not None:
             cues |= self._of_flows(self._flows, xy, own)
         if self._support:
-            cues |= support_cues(self._support, xy, own)
+            cues |= self._support.of(xy, own)
         cues[VOTE] = (candidates[0].cues or {}).get("visible", np.zeros(1))
         for number, candidate in enumerate(candidates):
             is_own = (np.arange(len(candidates)) == number)[:, None, None]

@@ -25,31 +25,53 @@ CUES = "agrees recently", "objects recently", "agrees", "objects", "visible", "a
 SupportBlock = tuple[int, TrackArrays]
 
 
-def support_cues(blocks: Sequence[SupportBlock], xy: np.ndarray, own: np.ndarray) -> Predictors:
-    """The cues [K, T, N] of candidates [K, T, N, 2] whose queries lie in the frames ``own`` [N].
+class SupportCues:
+    """The cues from some ``blocks`` of support points. All batches of queries share its k-d trees."""
 
-    Each frame uses the block whose ends are farthest from it. If a query lies outside that block, the first candidate
-    at the block's nearer end stands in for it. All cues are 0 in frames without a block.
-    """
-    cues, times = np.zeros((len(CUES), *xy.shape[:3]), np.float32), np.arange(xy.shape[1])
-    margins = np.array([np.minimum(times - first, first + len(of.visible) - 1 - times) for first, of in blocks])
-    for number, (first, support) in enumerate(blocks):
-        inside, starts = xy[:, first : first + len(support.visible)], (own - first).clip(0, len(support.visible) - 1)
-        neighbours = np.empty((len(own), NEAREST), int)  # of the queries
-        for t in np.unique(starts):
-            neighbours[starts == t] = _nearest_visible(support, t, inside[0, t, starts == t])[1]
-        for t in times[(margins.argmax(0) == number) & (margins[number] >= 0)] - first:
-            visible, alike = (4 * of[t, neighbours].mean(1) - 2 for of in (support.visible, support.confidence))
-            cues[:, :, first + t] = np.broadcast_arrays(*_votes(support, inside, t, starts), visible, alike)
-    return {f"support {name}": values for name, values in zip(CUES, cues, strict=True)}
+    def __init__(self, blocks: Sequence[SupportBlock]) -> None:
+        self._blocks, self._trees = blocks, dict[tuple[int, int], cKDTree]()
+
+    def of(self, xy: np.ndarray, own: np.ndarray) -> Predictors:
+        """The cues [K, T, N] of candidates [K, T, N, 2] whose queries lie in the frames ``own`` [N].
+
+        Each frame uses the block whose ends are farthest from it. If a query lies outside that block, the first
+        candidate at the block's nearer end stands in for it. All cues are 0 in frames without a block.
+        """
+        cues, times = np.zeros((len(CUES), *xy.shape[:3]), np.float32), np.arange(xy.shape[1])
+        ends = [(first, first + len(of.visible) - 1) for first, of in self._blocks]
+        margins = np.array([np.minimum(times - first, last - times) for first, last in ends])
+        for number, (first, support) in enumerate(self._blocks):
+            inside, starts = xy[:, first : first + len(support.visible)], own.clip(*ends[number]) - first
+            neighbours = np.empty((len(own), NEAREST), int)  # of the queries
+            for t in np.unique(starts):
+                neighbours[starts == t] = self._nearest_visible(number, t, inside[0, t, starts == t])[1]
+            for t in times[(margins.argmax(0) == number) & (margins[number] >= 0)] - first:
+                visible, alike = (4 * of[t, neighbours].mean(1) - 2 for of in (support.visible, support.confidence))
+                votes = _votes(support, inside, t, starts, *self._nearest_visible(number, t, inside[:, t]))
+                cues[:, :, first + t] = np.broadcast_arrays(*votes, visible, alike)
+        return {f"support {name}": values for name, values in zip(CUES, cues, strict=True)}
+
+    def _nearest_visible(self, block: int, t: int, xy: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        """The distances and numbers [..., NEAREST] of the support points nearest to points [..., 2] of a block's frame.
+
+        Only visible ones count. Where these are too few, the distance is infinite and the number is 0.
+        """
+        support = self._blocks[block][1]
+        shown = np.flatnonzero(support.visible[t])
+        if (block, t) not in self._trees:
+            self._trees[block, t] = cKDTree(support.tracks[t, shown], balanced_tree=False)
+        distance, index = self._trees[block, t].query(np.nan_to_num(xy), NEAREST)
+        return distance, np.append(shown, 0)[index]
 
 
-def _votes(support: TrackArrays, xy: np.ndarray, t: int, starts: np.ndarray) -> list[np.ndarray]:
+def _votes(
+    support: TrackArrays, xy: np.ndarray, t: int, starts: np.ndarray, distance: np.ndarray, members: np.ndarray
+) -> list[np.ndarray]:
     """The weights [K, N] of the support points near candidates in frame t that have moved like them, and of the others.
 
     Both come twice, as logarithms: for the motion in the last ``RECENT_FRAMES``, and since the frames ``starts`` [N].
+    Those support points are the ``members`` [K, N, NEAREST], at this ``distance``.
     """
-    distance, members = _nearest_visible(support, t, xy[:, t])
     weight = support.confidence[t, members].clip(0.05) ** 2 / (1 + (distance / NEAR_PX) ** 2)
     offsets, votes = support.tracks[t, members] - xy[:, t, :, None], []
     for earlier in (starts.clip(t - RECENT_FRAMES, t + RECENT_FRAMES), starts):
@@ -58,13 +80,3 @@ def _votes(support: TrackArrays, xy: np.ndarray, t: int, starts: np.ndarray) -> 
         agrees = 1 / (1 + (length(change) / SAME_MOTION_PX) ** 2)
         votes += [np.vecdot(weight * visible * alike.clip(0), share) for share in (agrees, 1 - agrees)]
     return [np.log(0.05 + of) + 1.5 for of in votes]
-
-
-def _nearest_visible(support: TrackArrays, t: int, xy: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-    """The distances and numbers [..., NEAREST] of the visible support points nearest to points [..., 2] of frame t.
-
-    Where too few are visible, the distance is infinite and the number is 0.
-    """
-    shown = np.flatnonzero(support.visible[t])
-    distance, index = cKDTree(support.tracks[t, shown], balanced_tree=False).query(np.nan_to_num(xy), NEAREST)
-    return distance, np.append(shown, 0)[index]

@@ -31,7 +31,7 @@ class SemanticSource:
     def __init__(self, frames: AllFrames, keys: TrackInputs | None) -> None:
         self._frames, self._search = frames, None
         if keys is not None and keys.key_frames is not None:
-            self._search = SemanticSearch(keys.frames, keys.key_frames, keys.cuts, keys.labels)
+            self._search = SemanticSearch(keys.frames, keys.key_frames, keys.cuts, keys.labels, flows=keys.flows)
 
     @progress.within(PROPOSED, 1.0)
     def propose(self, proposal: Proposal, found: TracksWithError) -> tuple[np.ndarray, RatedCandidates] | None:

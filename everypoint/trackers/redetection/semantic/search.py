@@ -33,6 +33,7 @@ from everypoint.correspondences.features.key_frames import KeyFrames
 from everypoint.correspondences.flow.live import LiveFlows
 from everypoint.correspondences.flow.pairs import plan_pairs
 from everypoint.geometry import inside_index, length, scale_index
+from everypoint.trackers.chaining.cycle import Flows
 from everypoint.trackers.confidence.regression import (
     REDETECTED_CONFIDENCE,
     Predictors,
@@ -94,7 +95,10 @@ class Estimates(NamedTuple):
 
 @dataclass
 class SemanticSearch:
-    """The search in ``images`` uint8 [T, H, W, 3]. No point crosses one of the ``cuts``, or leaves its object."""
+    """The search in ``images`` uint8 [T, H, W, 3]. No point crosses one of the ``cuts``, or leaves its object.
+
+    Without ``flows`` between neighbouring images, it computes coarse ones.
+    """
 
     images: np.ndarray
     keys: KeyFrames
@@ -102,6 +106,7 @@ class SemanticSearch:
     labels: Labels | None = None
     threads: int = 1
     visible_above: tuple[tuple[int, int], tuple[float, float]] = VISIBLE_ABOVE
+    flows: Flows | None = None
     _shifts: dict[tuple[int, int], np.ndarray] = field(default_factory=dict, init=False)
 
     def redetect(self, found: TrackArrays | TracksWithError, queries: np.ndarray) -> TracksWithError:
@@ -303,10 +308,10 @@ class SemanticSearch:
         step = last - first
         places = [xy.reshape(-1, 2).astype(np.float32)]
         for t in range(self.keys.times[first], self.keys.times[last], step):
-            places.append(places[-1] + self._flows.sample(t, t + step, places[-1]))
+            places.append(places[-1] + (self.flows or self._flows).sample(t, t + step, places[-1]))
         return np.reshape(places, (-1, *xy.shape))
 
     @functools.cached_property
     def _flows(self) -> LiveFlows:
-        """Coarse ones of its own: a model has none, and those of a tracker may cover only a region."""
+        """Coarse ones of its own, for a model."""
         return LiveFlows(self.images, Dis(quality="ultrafast"), plan_pairs(len(self.images), (1,)), FLOWS_MB)

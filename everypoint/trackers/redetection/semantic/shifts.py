@@ -22,7 +22,7 @@ def shifts_of(source: KeyFrame, target: KeyFrame, px: float) -> np.ndarray:
     features = np.concatenate(source.features())
     cosines = cosines_of(features, np.concatenate(target.features()))
     centres, ends = source.grid.centres(), target.grid.centres()
-    cosines -= FAR_COSINE * np.log1p(cdist(centres, ends) / (NEAR_PX * px))
+    cosines -= FAR_COSINE * np.log1p(cdist(centres, ends).astype(np.float32) / np.float32(NEAR_PX * px))
     best = cosines.argmax(1)
     mutual = np.flatnonzero(cosines.argmax(0)[best] == np.arange(len(best)))
     shifts = ends[best[mutual]] - centres[mutual]
@@ -35,4 +35,4 @@ def shifts_of(source: KeyFrame, target: KeyFrame, px: float) -> np.ndarray:
 
 
 def _mean(shifts: np.ndarray, weights: np.ndarray) -> np.ndarray:
-    return np.vecdot(weights[:, None], shifts.T) / weights.sum(1, keepdims=True)
+    return np.vecdot(weights[:, None], shifts.T.copy()) / weights.sum(1, keepdims=True)

@@ -31,6 +31,19 @@ def test_free_memory(own, groups, free, tmp_path, monkeypatch):
     assert free_memory(tmp_path) == free
 
 
+@pytest.mark.parametrize(
+    ("data", "space", "free"), [(9000, "unlimited", 9000 - 2048), ("unlimited", 9000, 9000 - 5120)]
+)
+def test_the_limits_of_ulimit_count(data, space, free, tmp_path):
+    (folder := tmp_path / "proc/self").mkdir(parents=True)
+    limits = {"data size": data, "stack size": 8, "address space": space}
+    (folder / "limits").write_text(
+        "".join(f"Max {name:22}{soft!s:21}unlimited  bytes\n" for name, soft in limits.items())
+    )
+    (folder / "status").write_text("VmPeak:\t       7 kB\nVmSize:\t       5 kB\nVmData:\t       2 kB\n")
+    assert free_memory(tmp_path) == free
+
+
 def test_without_proc_not_all_memory_is_free(tmp_path):
     """As on macOS and Windows. This process alone uses more than 10 MB."""
     assert 0 < free_memory(tmp_path) < psutil.virtual_memory().total - 10**7

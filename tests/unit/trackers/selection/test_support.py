@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from everypoint.base.track_arrays import TrackArrays
-from everypoint.trackers.selection.support import support_cues
+from everypoint.trackers.selection.support import SupportCues
 
 FRAMES, OWN = 12, np.array([0])
 SHIFT = np.float32(np.arange(FRAMES)[:, None, None] * [10, 0])
@@ -21,19 +21,19 @@ def table_and_sheet():
 
 
 def test_support_points_object_exactly_while_the_point_is_covered():
-    cues = support_cues([(0, table_and_sheet())], RESTING, OWN)
+    cues = SupportCues([(0, table_and_sheet())]).of(RESTING, OWN)
     np.testing.assert_array_equal((cues["support objects"] > cues["support agrees"]).ravel(), COVERED)
     np.testing.assert_array_equal(cues["support visible"].ravel() < 0, COVERED)
 
 
 def test_they_agree_with_a_point_on_the_sheet():
-    cues = support_cues([(0, table_and_sheet())], RESTING + SHIFT - (40, 0), OWN)
+    cues = SupportCues([(0, table_and_sheet())]).of(RESTING + SHIFT - (40, 0), OWN)
     assert (cues["support agrees"] > cues["support objects"]).all()
 
 
 def test_a_block_that_starts_after_the_query_serves_its_own_frames():
     later = TrackArrays(*(of[1:9] for of in table_and_sheet()))
-    cues = support_cues([(1, later)], RESTING, OWN)
+    cues = SupportCues([(1, later)]).of(RESTING, OWN)
     np.testing.assert_array_equal((cues["support objects"] > cues["support agrees"]).ravel(), COVERED)
     assert not np.array(list(cues.values()))[:, :, [0, 9, 10, 11]].any()
 
@@ -42,5 +42,5 @@ def test_a_block_that_starts_after_the_query_serves_its_own_frames():
 def test_without_visible_support_points_no_side_gets_more_votes(blocks):
     support = table_and_sheet()
     support.visible[:] = False
-    cues = support_cues([(0, support)] * blocks, RESTING, OWN)
+    cues = SupportCues([(0, support)] * blocks).of(RESTING, OWN)
     assert (cues["support agrees"] == cues["support objects"]).all()
