@@ -251,7 +251,7 @@ class RayField(_InBox):
         per_sample = max(18e-6, 183e-6 * self.nvp.layers * wide)  # the couplings take nearly all of the time
         passes = 2.5 if self.losses.acceleration else 2  # there and back; acceleration maps a quarter twice more
         couplings = passes * self.nvp.blocks * (self.nvp.layers + 1) * self.nvp.hidden
-        activations = couplings + 4 * (self.field.layers + 1) * self.field.hidden  # floats kept for the backward pass
+        activations = couplings + 6 * (self.field.layers + 1) * self.field.hidden  # floats kept for the backward pass
         return StepCost(per_sample * samples, 100 + 4.4e-6 * activations * samples)
 
     def disk(self, size: Size) -> float:

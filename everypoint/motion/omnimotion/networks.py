@@ -9,9 +9,7 @@ import math
 
 import torch
 from torch import Tensor, nn
-from torch.autograd.function import once_differentiable
 
-from everypoint.base.numerics.reproducible import fast
 from everypoint.motion.layers.linear import DrawnLinear, dense
 
 FREQUENCY_SCALE = 256.0
@@ -46,42 +44,15 @@ class GaborFilter(nn.Module):
         self.mu = nn.Parameter(_uniform((outputs, inputs), 1.0, generator))
         self.gamma = nn.Parameter(gamma * wider)
 
-    def forward(self, x: Tensor, square: Tensor, value: Tensor | None = None) -> Tensor:
+    def forward(self, x: Tensor, square: Tensor) -> Tensor:
         """Filter values [..., outputs] at ``x`` [..., inputs]; ``square`` [..., inputs + 1] is (x, |x|^2).
 
-        The exponent is linear in (x, |x|^2), so one matrix product computes it. ``value`` [..., outputs] is multiplied
-        by the filter.
+        The exponent is linear in (x, |x|^2), so one matrix product computes it.
         """
         gamma = self.gamma[:, None]
         factors = torch.cat([gamma * self.mu, -0.5 * gamma], -1)
         exponent = dense(square, factors, -0.5 * self.gamma * self.mu.square().sum(-1))
-        phase = dense(x, self.weight, self.bias)
-        if fast(x):
-            return _Wave.apply(phase, exponent, value)
-        wave = phase.sin() * exponent.exp()
-        return wave if value is None else wave * value
-
-
-class _Wave(torch.autograd.Function):
-    """sin(phase) exp(exponent) value, in few passes. The backward pass computes the sine again."""
-
-    @staticmethod
-    def forward(
-        ctx: torch.autograd.function.FunctionCtx, phase: Tensor, exponent: Tensor, value: Tensor | None
-    ) -> Tensor:
-        envelope = exponent.exp()
-        out = phase.sin().mul_(envelope)
-        ctx.save_for_backward(phase, envelope, value)
-        return out if value is None else out.mul_(value)
-
-    @staticmethod
-    @once_differentiable
-    def backward(ctx: torch.autograd.function.FunctionCtx, grad: Tensor) -> tuple[Tensor | None, ...]:
-        phase, envelope, value = ctx.saved_tensors
-        wave = phase.sin().mul_(envelope)
-        of_value = None if value is None else grad * wave
-        grad = grad if value is None else grad * value
-        return phase.cos().mul_(envelope).mul_(grad), wave.mul_(grad), of_value
+        return dense(x, self.weight, self.bias).sin() * exponent.exp()
 
 
 class GaborNet(nn.Module):
@@ -122,7 +93,7 @@ class GaborNet(nn.Module):
         square = torch.cat([x, x.square().sum(-1, keepdim=True)], -1)
         z = self.filters[0](x, square)
         for linear, gabor in zip(self.linears, self.filters[1:], strict=True):
-            z = gabor(x, square, dense(z, linear.weight, linear.bias))
+            z = gabor(x, square) * dense(z, linear.weight, linear.bias)
         return dense(z, self.last.weight, self.last.bias)
 
 
