@@ -58,6 +58,7 @@ class Row(NamedTuple):
     queries: str | None = None
     join: str = ""  # names the recording that it is a part of
     further: tuple[Path, ...] = ()  # the other files of that recording, once its rows are merged
+    is_in_list: bool = True  # False for an item of the option videos
 
     def failed(self, why: str) -> Row:
         """The same row, whose clip fails for this reason."""

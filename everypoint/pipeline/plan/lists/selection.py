@@ -6,14 +6,11 @@ folder would. A clip that has results keeps its name when other rows change that
 
 from __future__ import annotations
 
-import collections
 import dataclasses
 import functools
-import hashlib
 import logging
 import os
-import re
-from collections.abc import Callable, Container, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -29,7 +26,7 @@ from everypoint.data.video.sources.folders import Found, Search, is_sequence, vi
 from everypoint.data.video.sources.listed_clip import ListedClip
 from everypoint.data.video.sources.listing import Listing
 from everypoint.data.video.sources.mask_folders import with_masks
-from everypoint.data.video.sources.names import NAME_LENGTH, Source, safe_name, title_of, with_label
+from everypoint.data.video.sources.names import Source, safe_name, title_of, with_label
 from everypoint.data.video.sources.notices import Notice, report
 from everypoint.data.video.sources.recording import warn_of_unread
 from everypoint.data.video.timing.chapters import advise_joining
@@ -37,10 +34,8 @@ from everypoint.errors import InputError, shown, some
 from everypoint.pipeline.plan.lists.clip_lists import Row, is_list, read_list
 from everypoint.pipeline.plan.lists.episode_rows import ClipIndex, merged
 from everypoint.pipeline.plan.lists.joined_rows import with_recordings
-
-_RANGE = re.compile(r"-(?:f\d+-(?:\d+|end)|t[\d.]+-(?:[\d.]+|end)|row\d+)$")  # at the end of a name
-_EPISODE = re.compile(r".*episode_(\d{6,})")
-_RENUMBERED = "Renumbered episodes keep their former names with their results, so go by the column episode"
+from everypoint.pipeline.plan.lists.naming import Candidate, names_of
+from everypoint.pipeline.plan.lists.naming import source_text as source_text
 
 logger = logging.getLogger(__name__)
 
@@ -58,13 +53,6 @@ class Chosen(NamedTuple):
         own = own or VideoOptions.model_validate({})
         used = {name: own.frames.get(name, getattr(config.frames, name)) for name in ("start", "stride", "max_frames")}
         return own.model_copy(update={"frames": own.frames | listing.frame_options(**used)})
-
-
-class _Candidate(NamedTuple):
-    """A clip before it has its final name. Its entry has the name that its path gives."""
-
-    row: Row
-    entry: Entry
 
 
 def is_selection(config: Config) -> bool:
@@ -132,11 +120,13 @@ def select(config: Config, known: Mapping[str, str], *, missing_ok: bool = False
             fields: dict[str, Any] = {"listing": row.listing, "further": row.further, "title": title_of(source.stem)}
             fields |= source.sidecars
             entry = Entry(source.stem, source.kind, source.path, **fields)
-            candidates.append(_Candidate(row, entry))
+            candidates.append(Candidate(row, entry))
         elif number not in single_rows:
             prefix = f"{stem_of(paths[number])}-" if len(rows) > 1 else ""
-            candidates += _found_in(row, prefix, search, known)
-    clips = _named(candidates, known, known.keys() | config.per_video.keys(), notices)
+            candidates += _searched(row, prefix, search, known)
+    candidates = list(_with_distinct_names(_without_repeats(candidates)))
+    names = names_of(candidates, known, known.keys() | config.per_video.keys(), notices)
+    clips = [Chosen(entry) for entry in map(_final_entry, candidates, names)]
     report(notices)
     joined = {file for clip in clips if clip.entry.further for file in clip.entry.files}
     advise_joining(entry.path for (entry,) in clips if entry.kind == "video" and entry.path not in joined)
@@ -147,11 +137,6 @@ def select(config: Config, known: Mapping[str, str], *, missing_ok: bool = False
     return clips
 
 
-def source_text(path: Path) -> str:
-    """An absolute path as the results record it: valid UTF-8, even if the file's name is not."""
-    return os.path.abspath(path).encode(errors="backslashreplace").decode()
-
-
 def _rows(config: Config) -> Iterator[Row]:
     if config.videos is None:
         raise InputError("there are no videos to track", cure="set videos to a folder or a list")
@@ -160,11 +145,13 @@ def _rows(config: Config) -> Iterator[Row]:
         if not isinstance(item, str):
             queries = item.queries and os.path.expanduser(item.queries)
             listing = Listing(item.start, item.end)
-            yield Row(where, os.path.expanduser(item.path), item.name, listing, queries, item.join or "")
+            yield Row(
+                where, os.path.expanduser(item.path), item.name, listing, queries, item.join or "", is_in_list=False
+            )
         elif is_list(path := os.path.expanduser(item)):
             yield from read_list(Path(path), config.lists)
         else:
-            yield Row(where, path)
+            yield Row(where, path, is_in_list=False)
 
 
 def _checked(rows: list[Row], missing_ok: bool) -> list[Row]:
@@ -240,135 +227,67 @@ def _search(config: Config, notices: list[Notice], path: str) -> ClipIndex:
     return ClipIndex(discover(Path(path), None, None, results, hints=False, containers=config.containers), notices)
 
 
-def _found_in(row: Row, prefix: str, search: Callable[[str], ClipIndex], known: Mapping[str, str]) -> list[_Candidate]:
-    """The clips of a row that needs a search, such as a folder of videos or a container."""
+def _searched(row: Row, prefix: str, search: Callable[[str], ClipIndex], known: Mapping[str, str]) -> list[Candidate]:
+    """The clips in the folder or container of a row. ``prefix`` tells their names from those of other rows.
+
+    A wrong row of a list gives one clip that fails, so that the other rows still run.
+    """
     try:
         entries = search(row.path).chosen_by(row)
     except InputError as error:
         is_read_error = isinstance(error.__cause__, OSError) and error.__cause__.errno
-        if not prefix or row.where.startswith("item") or is_read_error:  # only the rows of a list fail alone
+        if not prefix or not row.is_in_list or is_read_error:
             raise
-        return [_Candidate(row.failed(str(error)), Entry(prefix[:-1], "video", Path(row.path)))]
-
-    def with_prefix(entry: Entry) -> Entry:
-        is_named_after_file = entry.path == Path(row.path)
-        has_results = source_text(entry.path) in map(
-            known.get, (entry.name, with_label(entry.name, entry.listing.label))
-        )
-        if entry.is_member and (is_named_after_file or has_results):
-            return entry
-        return dataclasses.replace(entry, name=prefix + entry.name)
-
-    return [_Candidate(row, with_prefix(entry) if prefix else entry) for entry in entries]
+        return [Candidate(row.failed(str(error)), Entry(prefix.removesuffix("-"), "video", Path(row.path)))]
+    return [Candidate(row, _with_prefix(entry, prefix, row, known) if prefix else entry) for entry in entries]
 
 
-def _named(
-    candidates: Sequence[_Candidate], known: Mapping[str, str], in_use: Container[str], notices: list[Notice]
-) -> list[Chosen]:
-    """The clips with unique names: that of the row, else that of earlier results, else that of the path.
-
-    A name that was cut gets its episode and camera back, unless it is ``in_use``.
-    """
-    clips = _without_repeats(candidates)
-    names: dict[int, str] = {}
-    taken: dict[str, Row] = {}
-    for number, (source, (row, entry)) in enumerate(clips):
-        if row.name:
-            names[number] = safe_name(row.name)
-            if (other := taken.setdefault(names[number].casefold(), row)) is not row:
-                repeated = row.failed(f"{other.where} has the same name; rename one of them")
-                clips[number] = source, _Candidate(repeated, entry)
-                del names[number]
-    earlier = {(source, _range_in(name)): name for name, source in known.items() if name.casefold() not in taken}
-    for number, (source, (row, entry)) in enumerate(clips):
-        name = earlier.get((source, _range_of(row) or _range_in(entry.name)))  # a file's name may look like a range
-        if entry.is_member:  # its file has other clips too
-            name = (
-                next((own for own in _own_names(*clips[number]) if known.get(own) == source), None) if known else None
-            )
-        if name and not row.name and taken.setdefault(name.casefold(), row) is row:
-            names[number] = name
-            if name != entry.name and _is_renumbered(name, entry):
-                notices.append(Notice(_RENUMBERED, f"{name} is episode {entry.listing.columns['episode']}"))
-    wanted = {number: _path_name(clip) for number, (_, clip) in enumerate(clips) if number not in names}
-    counts = collections.Counter(name.casefold() for name in wanted.values())
-    for number, name in wanted.items():
-        source, clip = clips[number]
-        is_taken = name.casefold() in taken or _labelled(name, clip).casefold() in taken
-        unique = _path_name(clip, _hash_suffix(source)) if is_taken or counts[name.casefold()] > 1 else name
-        names[number] = unique if unique in in_use else _labelled(unique, clip)
-    return [_chosen(clip, names[number]) for number, (_, clip) in enumerate(clips)]
+def _with_prefix(entry: Entry, prefix: str, row: Row, known: Mapping[str, str]) -> Entry:
+    """Prefix an entry's name, except that of a container's member which has its file's name or results already."""
+    names = entry.name, with_label(entry.name, entry.listing.label)
+    if entry.is_member and (entry.path == Path(row.path) or source_text(entry.path) in map(known.get, names)):
+        return entry
+    return dataclasses.replace(entry, name=prefix + entry.name)
 
 
-def _own_names(source: str, clip: _Candidate) -> Iterator[str]:
-    """The names that an earlier run may have given to a container's member."""
-    for suffix in ("", _hash_suffix(source)):
-        yield (name := _path_name(clip, suffix))
-        yield _labelled(name, clip)
-
-
-def _labelled(name: str, clip: _Candidate) -> str:
-    label = clip.entry.listing.label
-    return with_label(name, label, _range_of(clip.row)) if label else name
-
-
-def _is_renumbered(name: str, entry: Entry) -> bool:
-    """Whether a name has the number of another episode of LeRobot than this one."""
-    then, now = _EPISODE.match(name), _EPISODE.match(entry.listing.label)
-    return bool(then and now and then[1] != now[1] and "episode" in entry.listing.columns)
-
-
-def _hash_suffix(source: str) -> str:
-    """What tells apart clips whose paths give the same name."""
-    return f"-{hashlib.sha256(source.encode()).hexdigest()[:8]}"
-
-
-def _without_repeats(candidates: Sequence[_Candidate]) -> list[tuple[str, _Candidate]]:
-    """Each clip once, with its source."""
-    first: dict[tuple[Any, ...], _Candidate] = {}
+def _without_repeats(candidates: Sequence[Candidate]) -> list[Candidate]:
+    """Each clip once. A repetition with other queries fails."""
+    first: dict[tuple[Any, ...], Candidate] = {}
     repeats = []
     for clip in candidates:
         row, entry = clip
-        key = source_text(entry.path), entry.is_member and entry.name, row.name, _range_of(row)
+        key = source_text(entry.path), entry.is_member and entry.name, row.name, clip.range_suffix
         other = first.setdefault(key, clip)
         if other.row.queries != row.queries:
             why = f"{other.row.where} has the same clip with other queries; give them different names"
-            first[*key, row.where] = _Candidate(row.failed(why), entry)
+            first[*key, row.where] = Candidate(row.failed(why), entry)
         elif other is not clip:
             repeats.append(clip.row.where)
     if repeats:
         logger.warning("Clips that are listed twice are tracked once: %s.", some(list(dict.fromkeys(repeats)), 3))
-    return [(source, clip) for (source, *_), clip in first.items()]
+    return list(first.values())
 
 
-def _range_of(row: Row) -> str:
-    """The end of a clip's name that tells its frames, such as ``-f10-50``; empty for a whole video."""
-    listing = row.listing
-    if listing.problem:
-        return f"-row{row.where.split()[1]}"
-    if listing.has_frames:
-        return f"-f{listing.start or 0}-{listing.end or 'end'}"
-    if listing.has_times:
-        start, end = (f"{round(time or 0, 3):.12g}" for time in (listing.start_time, listing.end_time))
-        return f"-t{start}-{end if listing.end_time else 'end'}"
-    return ""
+def _with_distinct_names(candidates: Sequence[Candidate]) -> Iterator[Candidate]:
+    """The clips, of which one fails and loses its name if an earlier row has the same."""
+    first: dict[str, Row] = {}
+    for row, entry in candidates:
+        if row.name and (other := first.setdefault(safe_name(row.name).casefold(), row)) is not row:
+            failed = row.failed(f"{other.where} has the same name; rename one of them")
+            yield Candidate(failed._replace(name=None), entry)
+        else:
+            yield Candidate(row, entry)
 
 
-def _range_in(name: str) -> str:
-    return match[0] if (match := _RANGE.search(name)) else ""
+def _final_entry(clip: Candidate, name: str) -> Entry:
+    """A clip's entry under its final ``name``, with the range, columns and queries of its row.
 
-
-def _path_name(clip: _Candidate, digits: str = "") -> str:
-    stem, end = safe_name(clip.entry.name), digits + _range_of(clip.row)
-    return stem[: NAME_LENGTH - len(end)] + end
-
-
-def _chosen(clip: _Candidate, name: str) -> Chosen:
+    The row's own name may not be a valid name of a folder. It stays as the title, and in the column ``given_name``.
+    """
     row, entry = clip
     listing = merged(row.listing, entry.listing)
     if row.name and (row.name != name or "given_name" in listing.columns):
         listing = listing._replace(columns={**listing.columns, "given_name": row.name})
-    if name != entry.name or row.queries or listing != entry.listing:
-        queries = Path(row.queries) if row.queries else entry.queries
-        entry = dataclasses.replace(entry, name=name, queries=queries, listing=listing)
-    return Chosen(dataclasses.replace(entry, title=title_of(row.name)) if row.name else entry)
+    title = title_of(row.name) if row.name else entry.title
+    queries = Path(row.queries) if row.queries else entry.queries
+    return dataclasses.replace(entry, name=name, title=title, queries=queries, listing=listing)
