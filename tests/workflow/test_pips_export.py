@@ -40,13 +40,11 @@ def test_from_a_data_set_to_clips(training, source):
     assert counts["clips"] >= 3
     logs = "\n".join(path.read_text() for path in (clips / "logs").glob("*.log"))
     assert f"{counts['clips']} of 6 windows gave a clip" in logs
-    assert "6_A_em00_aa_" in logs
 
     dataset = ClipDataset(ExportOptions(root=str(clips), frames=6, points=10, size=(80, 112)), 0)
     assert len(dataset) == counts["clips"]
     for index in range(len(dataset)):
         clip = dataset.sample(index)
-        assert clip.ok
         assert clip.rgb.shape == (6, 3, 80, 112)
         assert clip.rgb.std() > 5
         assert clip.valids[0].all()

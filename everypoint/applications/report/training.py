@@ -14,7 +14,6 @@ from everypoint.applications.report.charts import Series, line_chart
 from everypoint.applications.report.html import TEMPLATES, policy
 from everypoint.base.artifacts import atomic
 
-SCRIPT = ""
 CURVES = (  # heading, unit, factor for the values, (name, key in a row) of each line
     ("Loss", "px", 1, (("training", "loss"),)),
     ("d_avg", "%", 1, (("training", "d_t"), ("validation", "v_d_avg"))),
@@ -41,7 +40,7 @@ def training_page(rows: Sequence[Mapping[str, Any]], name: str) -> Markup:
         '<meta name="viewport" content="width=device-width, initial-scale=1">\n'
         '<meta name="color-scheme" content="light dark">\n<title>{}</title>\n<style>{}</style>\n</head>\n<body>\n'
         '<main>\n<h1>{}</h1>\n<p>{} steps</p>\n<div class="charts">{}</div>\n</main>\n</body>\n</html>\n'
-    ).format(policy(style, SCRIPT), name, style, name, last, charts)
+    ).format(policy(style, ""), name, style, name, last, charts)
 
 
 def _chart(

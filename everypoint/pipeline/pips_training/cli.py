@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
+from everypoint.data.scenes.cli import frame_size
 from everypoint.errors import InputError
 
 
@@ -31,9 +32,7 @@ def register(subparsers: argparse._SubParsersAction) -> None:
 
 def run_demo(arguments: argparse.Namespace) -> None:
     """Track, draw, and say how long it took."""
-    height, cross, width = arguments.size.partition("x")
-    if not (cross and height.isdigit() and width.isdigit() and min(int(height), int(width)) >= 32):
-        raise InputError(f"--size {arguments.size} is not HxW", cure="give for instance 512x896")
+    size = frame_size(arguments.size, least=32)
     least = {"points": 1, "frames": 2, "stride": 1, "iterations": 1}
     for name, lowest in least.items():
         if getattr(arguments, name) < lowest:
@@ -41,5 +40,5 @@ def run_demo(arguments: argparse.Namespace) -> None:
     from everypoint.pipeline.pips_training.stages.demo import demo
 
     output = arguments.output or Path(f"{arguments.video.stem}-pips.mp4")
-    print(demo(arguments, (int(height), int(width)), output))
+    print(demo(arguments, size, output))
     print(f"wrote {output}")

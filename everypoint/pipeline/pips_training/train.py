@@ -25,8 +25,8 @@ from everypoint.pipeline.pips_training.data.clips import ClipDataset
 from everypoint.pipeline.pips_training.data.odyssey import OdysseyDataset
 from everypoint.pipeline.pips_training.distributed import Ranks
 from everypoint.pipeline.pips_training.train_data import Samples, batches
-from everypoint.pipeline.pips_training.train_log import Pools, parameter_table, run_name, show
-from everypoint.pipeline.pips_training.trainer import PipsTrainer, Stepped
+from everypoint.pipeline.pips_training.train_log import show
+from everypoint.pipeline.pips_training.trainer import PipsTrainer
 from everypoint.trackers.trained.pips.network import PipsNetwork, load_network
 
 logger = logging.getLogger(__name__)
@@ -35,7 +35,7 @@ LARGER = 64  # pixels by which frames of PointOdyssey are higher and wider than 
 
 
 class Training(Loop):
-    """One run in one folder: ``checkpoints/``, ``events/NAME/{t,v}/``, ``train.jsonl`` and finally the model.
+    """One run in one folder: ``checkpoints/``, ``events/NAME/``, ``train.jsonl`` and finally the model.
 
     Args:
         trainer: network, optimiser and schedule.
@@ -70,17 +70,11 @@ class Training(Loop):
 
     def start(self, done: int, state: dict[str, Any]) -> None:
         options, ranks = self.options, self.ranks
-        self._pools, self._name = Pools(state.get("pools")), state.get("name") or run_name(options)
         numbers = done * options.accumulate, options.steps * options.accumulate
         self._reading = batches(self.samples, *numbers, rank=ranks.rank, world=ranks.world, workers=options.workers)
         self.opened.callback(self._reading.close)  # which ends its workers
-        self._boards = {of: self.board(f"{self._name}/{of}", done) for of in "tv" if self.writes}
-        if self.writes:
-            logger.info("model_name %s", self._name)
-            logger.info("%s", parameter_table(self.trainer.network))
-
-    def state(self) -> dict[str, Any]:
-        return {"pools": self._pools.state(), "name": self._name}
+        parts = ("training", "validation") if self.writes else ()
+        self._boards = {part: self.board(f"{options.name}/{part}", done) for part in parts}
 
     def anywhere(self, here: bool) -> bool:
         return self.ranks.any(here, self.trainer.device)
@@ -89,26 +83,20 @@ class Training(Loop):
         started, rate = time.monotonic(), self.trainer.learning_rate
         found = self.trainer.step(self._reading)
         self.require_finite(math.isfinite(found.loss), step)
-        self._pools.add("t", {"loss": found.loss, **found.measures})
         self.rows.append({"step": step, "loss": found.loss, "d_t": found.measures["d_avg"], "learning_rate": rate})
         pictured, last = step % self.options.log_every == 0, step == self.options.steps
         shown = (found.clip, found.estimate) if pictured else None
-        show(self._boards.get("t"), step, self._pools.means("t") | {"current_lr": rate}, shown)
+        show(self._boards.get("training"), step, {"loss": found.loss, "learning_rate": rate, **found.measures}, shown)
+        if self.writes:
+            line = "step %d of %d: loss %.3f, d_avg %.1f %%; %.2f s, of which %.2f s waiting for clips"
+            seconds = time.monotonic() - started
+            logger.info(line, step, self.options.steps, found.loss, found.measures["d_avg"], seconds, found.waited)
         if self.validation and (step % self.options.validate_every == 0 or last):
             values, shown = self.trainer.validate(self.validation)
-            self._pools.add("v", values)
             self.rows[-1] |= {f"v_{name}": value for name, value in values.items()}
-            show(self._boards.get("v"), step, self._pools.means("v"), shown if pictured or last else None)
-        if self.writes:
-            self._log(step, found, time.monotonic() - started)
+            show(self._boards.get("validation"), step, values, shown if pictured or last else None)
+            logger.info("validation after step %d: d_avg %.1f %%", step, values.get("d_avg", math.nan))
         return True
-
-    def _log(self, step: int, found: Stepped, seconds: float) -> None:
-        """Write the line of one step, in the format of the published training. d is in percent."""
-        mean = self._pools.mean
-        line = f"{self._name}; step {step:06d}/{self.options.steps}; rtime {found.waited:.2f}; itime {seconds:.2f}; "
-        line += f"loss {found.loss:.3f}; loss_t {mean('t/loss'):.2f}; d_t {mean('t/d_avg'):.1f}"
-        logger.info("%s", line + (f"; d_v {mean('v/d_avg'):.1f}" if self.validation else ""))
 
 
 def train(options: PipsTrainOptions, seed: int, folder: Path, device: torch.device, ranks: Ranks) -> None:
@@ -147,6 +135,6 @@ def _validation(options: PipsTrainOptions, seed: int) -> list[Any]:
     data = _data_set(options, source, "val", seed, augment=False)
     count = min(options.validation_clips, len(data))
     chosen = dict.fromkeys(np.linspace(0, len(data) - 1, count).round().astype(int).tolist())
-    good = [index for index in chosen if data.sample(index, 0).ok]
+    good = [index for index in chosen if data.sample(index, 0) is not None]
     logger.info("validation: %d clips of %s", len(good), source)
     return [lambda index=index: data.sample(index, 0) for index in good]

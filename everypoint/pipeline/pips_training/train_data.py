@@ -30,8 +30,8 @@ class Clips(Protocol):
 
     def __len__(self) -> int: ...
 
-    def sample(self, index: int, epoch: int) -> Sample:
-        """Sample ``index`` with the random draws of ``epoch``."""
+    def sample(self, index: int, epoch: int) -> Sample | None:
+        """Sample ``index`` with the random draws of ``epoch``; None if it is unusable."""
         ...
 
 
@@ -47,7 +47,7 @@ class Batch(NamedTuple):
     def clip(self, index: int) -> Sample:
         """One of its samples."""
         parts = (self.rgb, self.trajs, self.visibs, self.valids)
-        return Sample(*(part[index].numpy() for part in parts), True)
+        return Sample(*(part[index].numpy() for part in parts))
 
 
 class Samples(Dataset):
@@ -87,7 +87,7 @@ class Samples(Dataset):
         clip = self.clips.sample(int(self._order[1][place]), epoch)
         instead = np.random.default_rng([self.seed, _INSTEAD, number])
         for _ in range(TRIES):
-            if clip.ok:
+            if clip is not None:
                 return clip
             clip = self.clips.sample(int(instead.integers(len(self.clips))), epoch)
         raise InputError(f"none of {TRIES} clips can be used", cure="see the warnings in the log, then export again")

@@ -156,7 +156,7 @@ class PipsTrainer:
 def _side_by_side(batch: Batch) -> Sample:
     """A batch as one clip with the tracks of all samples, because the metrics average over frames and tracks."""
     parts = [np.concatenate(list(part.numpy()), 1) for part in (batch.trajs, batch.visibs, batch.valids)]
-    return Sample(batch.rgb[0].numpy(), *parts, True)
+    return Sample(batch.rgb[0].numpy(), *parts)
 
 
 def _on_cpu(state: Any) -> Any:

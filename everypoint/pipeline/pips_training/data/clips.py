@@ -7,6 +7,7 @@ import os
 import re
 from pathlib import Path
 
+import cv2
 import numpy as np
 
 from everypoint.config.pips_training import ExportOptions
@@ -15,7 +16,7 @@ from everypoint.errors import InputError
 from everypoint.pipeline.pips_training.clip import Sample
 from everypoint.pipeline.pips_training.data import clip_files
 from everypoint.pipeline.pips_training.data.augment import augment_colours
-from everypoint.pipeline.pips_training.data.pipeline import empty_clip, single_threaded, to_clip
+from everypoint.pipeline.pips_training.data.pipeline import to_clip
 
 NAME = re.compile(r"\d{6,}")
 
@@ -45,12 +46,12 @@ class ClipDataset:
     def __len__(self) -> int:
         return len(self.names)
 
-    def sample(self, index: int, epoch: int = 0) -> Sample:
-        """Clip ``index`` with the random draws of ``epoch``. If its video is damaged, ``ok`` is False and all is zero.
+    def sample(self, index: int, epoch: int = 0) -> Sample | None:
+        """Clip ``index`` with the random draws of ``epoch``; None if its video is damaged.
 
         Raises :class:`InputError` if the clip has a different size or length, or too few tracks.
         """
-        single_threaded()
+        cv2.setNumThreads(1)  # several processes already share the cores
         folder, options = self.folder / self.names[index], self.options
         table = clip_files.read_table(folder)
         if len(table) != options.frames or table.shape[1] < options.points:
@@ -60,8 +61,8 @@ class ClipDataset:
         if frames and frames[0].shape[:2] != options.size:
             raise self._unlike(folder, "frames of {}x{}".format(*frames[0].shape[:2]), "{}x{}".format(*options.size))
         if len(frames) < options.frames:
-            log.warning("corrupted mp4 in %s (%d frames); returning fake", folder, len(frames))
-            return empty_clip(options)
+            log.warning("the video in %s is damaged (%d frames), so this clip is skipped", folder, len(frames))
+            return None
         rng = np.random.default_rng([self.seed, index, epoch])
         order = rng.permutation(table.shape[1])
         table = table[:, order[np.argsort(table[0, order, 3] <= 0, kind="stable")][: options.points]]

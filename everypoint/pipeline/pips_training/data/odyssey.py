@@ -1,4 +1,4 @@
-"""PointOdyssey v1.0 to v1.2: its sequences, whole videos for tests, and samples for fine-tuning.
+"""PointOdyssey v1.0 to v1.2: its sequences, and the samples for an export or for fine-tuning.
 
 ``ROOT/{train,val,test}/SEQ/`` contains ``rgbs/rgb_%05d.jpg``, ``masks/mask_%05d.png`` and ``anno.npz``. The data are
 CC BY-NC-SA 4.0.
@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import functools
 import logging
-from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
@@ -16,15 +15,13 @@ import numpy as np
 
 from everypoint.base.artifacts.atomic import npz_shapes
 from everypoint.config.pips_training import ExportOptions
-from everypoint.data.video.datasets.point_odyssey import read_labels, scored_tracks
+from everypoint.data.video.datasets.base import DOWNLOAD_AGAIN
+from everypoint.data.video.datasets.point_odyssey import read_labels
 from everypoint.data.video.decoding.images import read_image, to_rgb8
 from everypoint.errors import InputError
-from everypoint.pipeline.pips_training.clip import Sample, Sequence
-from everypoint.pipeline.pips_training.data.pipeline import Drawn, draw, empty_clip, to_clip
-from everypoint.pipeline.pips_training.data.sampling import Trajectories, clamp
-
-TEST_MARGIN = 32.0  # pixels; positions are clamped to this distance outside the frame
-MORE = "download the complete data set"
+from everypoint.pipeline.pips_training.clip import Sample
+from everypoint.pipeline.pips_training.data.pipeline import UnusableWindowError, draw, to_clip
+from everypoint.pipeline.pips_training.data.sampling import Trajectories
 
 log = logging.getLogger(__name__)
 
@@ -56,11 +53,11 @@ class SequenceFolder(NamedTuple):
         try:
             return read_image(self.path / name)
         except InputError as error:  # all sequences have files of the same names
-            raise InputError(f"sequence {self.name}: {error.what}", error.why, error.cure or MORE) from error
+            raise InputError(f"sequence {self.name}: {error.what}", error.why, error.cure or DOWNLOAD_AGAIN) from error
 
     def annotations(self) -> Trajectories:
         """See :func:`read_annotations`. Those of the last two sequences stay in memory."""
-        return _recent_annotations(self.path)
+        return read_annotations(self.path)
 
 
 def sequence_folders(root: str | Path, split: str) -> list[SequenceFolder]:
@@ -71,7 +68,7 @@ def sequence_folders(root: str | Path, split: str) -> list[SequenceFolder]:
         raise InputError(
             f"{folder} contains no sequence of PointOdyssey",
             "none of its subfolders has an anno.npz",
-            f"name the folder that contains train, val and test; {MORE}",
+            f"name the folder that contains train, val and test; {DOWNLOAD_AGAIN}",
         )
     return [SequenceFolder(path, _frames(path)) for path in found]
 
@@ -79,7 +76,7 @@ def sequence_folders(root: str | Path, split: str) -> list[SequenceFolder]:
 def _frames(path: Path) -> int:
     shape = npz_shapes(path / "anno.npz").get("trajs_2d")
     if shape is None or len(shape) != 3 or shape[2] != 2:
-        raise InputError(f"{path / 'anno.npz'} cannot be used", "it has no trajs_2d of shape (T, N, 2)", MORE)
+        raise InputError(f"{path / 'anno.npz'} cannot be used", "it has no trajs_2d of shape (T, N, 2)", DOWNLOAD_AGAIN)
     pictures = len(list((path / "rgbs").glob("rgb_*.jpg")))
     if pictures != shape[0]:
         log.warning(
@@ -88,36 +85,11 @@ def _frames(path: Path) -> int:
     return min(shape[0], pictures)
 
 
+@functools.lru_cache(maxsize=2)
 def read_annotations(path: Path) -> Trajectories:
     """Tracks of one sequence; see :func:`everypoint.data.video.datasets.point_odyssey.read_labels`."""
     labels = read_labels(Path(path) / "anno.npz")
     return Trajectories(labels.xy, labels.visible, labels.valid)
-
-
-_recent_annotations = functools.lru_cache(maxsize=2)(read_annotations)
-
-
-# ------------------------------------------------------------------------------------------------- whole videos
-
-
-def full_sequences(root: str | Path, split: str = "test", *, points: int = 256) -> Iterator[Sequence]:
-    """Every sequence of a split at full length, as in the published test of PIPs++.
-
-    Each has the ``points`` tracks of :func:`everypoint.data.video.datasets.point_odyssey.scored_tracks`, clamped to 32
-    pixels outside the frame. A sequence without a usable track is skipped with a warning. Raises :class:`InputError` if
-    there is no sequence or a file cannot be used.
-    """
-    for folder in sequence_folders(root, split):
-        size = folder.rgb(0).shape[:2]
-        tracks = scored_tracks(read_labels(folder.path / "anno.npz").in_frames(slice(folder.count)), size, points)
-        if not tracks.count:
-            log.warning("%s has no usable track, skipping this sequence", folder.path)
-            continue
-        masks = tracks.visible.astype(np.float32), tracks.valid.astype(np.float32)
-        yield Sequence(folder.name, folder.rgb, size, clamp(tracks.xy, size, TEST_MARGIN), *masks)
-
-
-# ---------------------------------------------------------------------------------------------------- windows
 
 
 class Window(NamedTuple):
@@ -163,16 +135,15 @@ class OdysseyDataset:
     def __len__(self) -> int:
         return len(self.windows)
 
-    def drawn(self, index: int, epoch: int = 0) -> Drawn:
-        """What window ``index`` gives with the random draws of ``epoch``."""
+    def drawn(self, index: int, epoch: int = 0) -> tuple[list[np.ndarray], np.ndarray]:
+        """The result of :func:`draw` for window ``index``, with the random draws of ``epoch``."""
         window = self.windows[index]
         frames = window.frames(self.options.frames)
         return draw(self.sequences[window.sequence], frames, self.options, (self.seed, index, epoch))
 
-    def sample(self, index: int, epoch: int = 0) -> Sample:
-        """The same as a sample; ``ok`` is False if too few tracks are usable."""
-        drawn, window = self.drawn(index, epoch), self.windows[index]
-        if drawn.frames is None:
-            log.debug("%s, window %s: %s", self.sequences[window.sequence].name, window, drawn.text)
-            return empty_clip(self.options)
-        return to_clip(drawn.frames, drawn.table)
+    def sample(self, index: int, epoch: int = 0) -> Sample | None:
+        """The same as a sample; None if too few tracks are usable."""
+        try:
+            return to_clip(*self.drawn(index, epoch))
+        except UnusableWindowError:
+            return None

@@ -43,7 +43,7 @@ def demo(arguments: argparse.Namespace, size: tuple[int, int], output: Path) -> 
     numbers, began = list(range(len(frames))), time.perf_counter()
     clips = [follow(features, numbers[first : first + length], start, plan) for first in numbers[::length]]
     seconds = time.perf_counter() - began
-    draw_overlay(frames, _tracks(np.concatenate(clips), start, length, size, meta), OverlayOptions(), output)
+    draw_overlay(frames, _tracks(clips, size, meta.fps / meta.stride), OverlayOptions(), output)
     return f"inference time: {seconds:.2f} seconds ({len(frames) / seconds:.1f} fps)"
 
 
@@ -55,22 +55,12 @@ def grid(points: int, size: tuple[int, int]) -> np.ndarray:
     return np.stack([x.ravel(), y.ravel()], -1).astype(np.float32)
 
 
-def _tracks(xy: np.ndarray, start: np.ndarray, length: int, size: tuple[int, int], meta: object) -> Tracks:
-    """The tracks [T, N, 2] of all clips in one object. Each clip has its own points, hidden in all other clips."""
-    count, points = xy.shape[:2]
-    firsts = range(0, count, length)
-    tracks = np.concatenate([xy] * len(firsts), 1)
-    visible = np.zeros(tracks.shape[:2], bool)
-    queries = np.zeros((tracks.shape[1], 3), np.float32)
-    for number, first in enumerate(firsts):
-        part = slice(number * points, (number + 1) * points)
-        frames = slice(first, first + length)
-        visible[frames, part] = inside_index(xy[frames], *size)
-        tracks[:first, part] = xy[first]
-        tracks[frames.stop :, part] = xy[min(frames.stop, count) - 1]
-        queries[part] = np.column_stack([np.full(points, first), index_to_raster(start)])
-        visible[first, part] = True
-    confidence = visible.astype(np.float32)
-    ids = np.array([str(number) for number in range(len(queries))])
-    fps = meta.fps / meta.stride
-    return Tracks(index_to_raster(tracks).astype(np.float32), visible, confidence, queries, ids, size, fps, {})
+def _tracks(clips: list[np.ndarray], size: tuple[int, int], fps: float) -> Tracks:
+    """Join the tracks [S, N, 2] of successive clips. Each clip has its own points, which are NaN in all others."""
+    length, points = clips[0].shape[:2]
+    xy = np.full((sum(map(len, clips)), len(clips) * points, 2), np.nan, np.float32)
+    for number, clip in enumerate(clips):
+        xy[number * length : (number + 1) * length, number * points : (number + 1) * points] = clip
+    starts = np.concatenate([np.insert(index_to_raster(clip[0]), 0, k * length, 1) for k, clip in enumerate(clips)])
+    visible, ids = inside_index(xy, *size), np.arange(len(starts)).astype(str)
+    return Tracks(index_to_raster(xy), visible, visible.astype(np.float32), starts, ids, size, fps)

@@ -35,18 +35,13 @@ def clips(*, index: str, shard: str, output: str) -> None:
 
 def summary(*, inputs: Sequence[str], output: str) -> None:
     """Add up all shards: the number of clips, and the reasons why other windows gave none."""
-    from everypoint.pipeline.pips_training.data.pipeline import REASONS
-
     counts = [atomic.read_json(shard) for shard in inputs]
-    failed = Counter[str]()
-    for count in counts:
-        failed.update(count["failed"])
+    failed = sum((Counter(count["failed"]) for count in counts), Counter[str]())
     unreadable = [text for count in counts for text in count["unreadable"]]
     total, made = (sum(count[name] for count in counts) for name in ("total", "clips"))
     atomic.write_json(output, {"total": total, "clips": made, "failed": dict(failed), "unreadable": unreadable})
     log.info("%d of %d windows gave a clip", made, total)
-    for name, text in REASONS.items():
-        if failed[name]:
-            log.info("%6d %s", failed[name], text)
+    for reason, count in failed.most_common():
+        log.info("%d gave none: %s", count, reason)
     for text in dict.fromkeys(unreadable):
         log.warning("%s", text)

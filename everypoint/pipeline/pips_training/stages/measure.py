@@ -30,7 +30,8 @@ def measure(
     from everypoint.base.numerics.reproducible import full_precision
     from everypoint.data.assets.fetch import locate
     from everypoint.pipeline.jobs.device import prepare
-    from everypoint.pipeline.pips_training.testing import measure_set, table, videos_of
+    from everypoint.pipeline.pips_training.data.benchmarks import videos_of
+    from everypoint.pipeline.pips_training.testing import measure_set
     from everypoint.trackers.trained.pips.network import PipsInference, load_network
 
     asked = PipsTestOptions.model_validate(dict(options))
@@ -38,14 +39,10 @@ def measure(
     network = load_network(weights or locate(asked.weights))
     inference = PipsInference(network, place, precision=asked.precision, memory=int(asked.memory_gib * 2**30))
     with full_precision():
-        result = measure_set(testset, *videos_of(testset, asked), inference, asked)
+        result = measure_set(testset, videos_of(testset, asked), inference, asked)
     if not result["videos"]:
         raise InputError(f"no video of the test set {testset} can be scored", cure="see the warnings in the log")
-    result["weights"] = str(weights or asked.weights)
-    result["compat"] = asked.compat
-    for line in table(result).splitlines():
-        logger.info("%s", line)
-    atomic.write_json(output, result)
+    atomic.write_json(output, result | {"weights": str(weights or asked.weights), "compat": asked.compat})
 
 
 def summary(*, inputs: Sequence[str], output: str, text: str) -> None:

@@ -72,7 +72,7 @@ def clip(frames: int = 4, points: int = 3) -> Sample:
     random = np.random.default_rng(0)
     ones = np.ones((frames, points), np.float32)
     rgb = random.integers(0, 256, (frames, 3, 8, 12), np.uint8)
-    return Sample(rgb, random.uniform(0, 8, (frames, points, 2)).astype(np.float32), ones, ones.copy(), True)
+    return Sample(rgb, random.uniform(0, 8, (frames, points, 2)).astype(np.float32), ones, ones.copy())
 
 
 def test_transposed_pictures_and_points_belong_together():

@@ -13,8 +13,8 @@ from PIL import Image
 from everypoint.base.artifacts import atomic
 from everypoint.config.pips_training import PipsTestOptions
 from everypoint.pipeline.pips_training import testing
-from everypoint.pipeline.pips_training.clip import Sequence
-from everypoint.pipeline.pips_training.testing import PUBLISHED, measure_sequence, measure_set, table, tapvid_sequences
+from everypoint.pipeline.pips_training.data.benchmarks import AnnotatedVideo, videos_of
+from everypoint.pipeline.pips_training.testing import PUBLISHED, measure_sequence, measure_set, table
 
 HEIGHT, WIDTH = 40, 60
 
@@ -43,22 +43,22 @@ def png(frame: np.ndarray) -> bytes:
 @pytest.mark.parametrize("encoded", [False, True])
 def test_tapvid(tmp_path, encoded, caplog):
     path, video, points = tapvid(tmp_path, encoded=encoded)
-    (one,) = tapvid_sequences(path)
-    assert "empty: no point is visible in frame 0" in caplog.text
+    (one,) = videos_of("tapvid", PipsTestOptions(tapvid=str(path)))
+    assert "empty is skipped" in caplog.text
     assert (one.name, one.size) == ("goat", (HEIGHT, WIDTH))
     assert np.array_equal(one.load(3), video[3])
     assert one.trajs.shape == (5, 2, 2)
     assert np.allclose(one.trajs[:, 0], points[0] * [WIDTH, HEIGHT] - 0.5, atol=1e-4)
     assert one.valids.T.tolist() == [[1, 1, 1, 1, 1], [1, 1, 1, 0, 1]]
-    (compat,) = tapvid_sequences(path, compat=True)
+    (compat,) = videos_of("tapvid", PipsTestOptions(tapvid=str(path), compat=True))
     assert np.allclose(compat.trajs[:, 0], points[0] * [WIDTH - 1, HEIGHT - 1], atol=1e-4)
     assert np.isfinite(compat.trajs).all()
 
 
-def sequence(name: str = "a", frames: int = 4) -> Sequence:
+def sequence(name: str = "a", frames: int = 4) -> AnnotatedVideo:
     trajs = np.random.default_rng(0).uniform(5, 30, (frames, 6, 2)).astype(np.float32)
     ones = np.ones(trajs.shape[:2], np.float32)
-    return Sequence(name, lambda t: np.zeros((HEIGHT, WIDTH, 3), np.uint8), (HEIGHT, WIDTH), trajs, ones, ones)
+    return AnnotatedVideo(name, lambda t: np.zeros((HEIGHT, WIDTH, 3), np.uint8), (HEIGHT, WIDTH), trajs, ones)
 
 
 @pytest.mark.parametrize("compat", [False, True])
@@ -94,12 +94,9 @@ def test_means_lines_and_table(monkeypatch, caplog):
     given["b"]["median_l2"] = float("nan")
     monkeypatch.setattr(testing, "measure_sequence", lambda inference, one, options: given[one.name])
     with caplog.at_level(logging.INFO):
-        result = measure_set("tapvid", [sequence("a"), sequence("b")], 30, None, PipsTestOptions())
+        result = measure_set("tapvid", [sequence("a"), sequence("b")], None, PipsTestOptions())
     assert result["mean"] == {"d_avg": 30.0, "survival_16": 70.0, "median_l2": 5.0}
-    first, second = [line for line in caplog.messages if "; step" in line]
-    assert first.startswith("1_128_i16_tap01_")
-    assert "; step 000001/30; rtime 0.00; itime 0.00; d_x 40.0; sur_x 60.0; med_x 5.0" in first
-    assert second.endswith("d_x 30.0; sur_x 70.0; med_x 5.0")
+    assert caplog.messages == ["a: d_avg 40.0", "b: d_avg 20.0"]
     lines = table(result).splitlines()
     assert [line.split() for line in lines[-2:]] == [
         ["mean", "30.0", "70.0", "5.0"],

@@ -7,7 +7,6 @@ import logging
 import os
 import signal
 import socket
-import time
 
 import numpy as np
 import pytest
@@ -15,13 +14,11 @@ import torch
 import torch.multiprocessing as multiprocessing
 
 from everypoint.base.artifacts.checkpoint import Checkpoints
-from everypoint.config.pips_training import PipsTrainOptions, parse_training
+from everypoint.config.pips_training import parse_training
 from everypoint.errors import ConfigError, InputError, TrainingError
 from everypoint.pipeline.pips_training.distributed import ranks
 from everypoint.pipeline.pips_training.train_data import Samples, batches
-from everypoint.pipeline.pips_training.train_log import Pools, drawn, parameter_table, run_name
-from everypoint.pipeline.pips_training.trainer import Stepped
-from everypoint.trackers.trained.pips.network import PipsNetwork
+from everypoint.pipeline.pips_training.train_log import drawn
 from tests.unit.trackers.trained.pips.made import Drifting, Quiet, Sliding, drifting_trainer, options, training
 
 # ------------------------------------------------------------------------------------------------------ samples
@@ -70,7 +67,7 @@ class Broken(Sliding):
     """Only clips of an even number below ``count`` - 4 can be used."""
 
     def sample(self, index, epoch):
-        return super().sample(index, epoch)._replace(ok=index % 2 == 0 and index < self.count - 4)
+        return super().sample(index, epoch) if index % 2 == 0 and index < self.count - 4 else None
 
 
 def test_unusable_clips_are_replaced_and_too_few_are_told():
@@ -215,58 +212,6 @@ def test_two_processes_are_one(tmp_path):
 
 # ------------------------------------------------------------------------------------------------------ the log
 
-NOON = time.strptime("11:37:45", "%H:%M:%S")
-
-
-@pytest.mark.parametrize(
-    ("changes", "name"),
-    [
-        ({"name": "aa03"}, "4_36_128_i6_5e-4s_A_aa03_113745"),
-        ({"accumulate": 4, "name": "x"}, "4_36_128_i6x4_5e-4s_A_x_113745"),
-        ({"schedule": False, "augment": False, "learning_rate": 1.5e-3, "name": "x"}, "4_36_128_i6_1.5e-3_x_113745"),
-        ({"learning_rate": 2e-10, "name": "x"}, "4_36_128_i6_2e-10s_A_x_113745"),
-    ],
-)
-def test_names(changes, name):
-    assert run_name(PipsTrainOptions(**changes), NOON) == name
-
-
-def test_lines(tmp_path, caplog):
-    caplog.set_level(logging.INFO)
-    run = training(tmp_path, options(steps=200_000))
-    run.start(0, {"name": "n"})
-    pools, clip = run._pools, Sliding().sample(0, 0)
-
-    def line() -> str:
-        run._log(7, Stepped(3.14159, {}, clip, clip.trajs, waited=0.016), 1.234)
-        return caplog.messages[-1]
-
-    assert line() == "n; step 000007/200000; rtime 0.02; itime 1.23; loss 3.142; loss_t nan; d_t nan"
-    run.validation = [lambda: clip]
-    assert line() == "n; step 000007/200000; rtime 0.02; itime 1.23; loss 3.142; loss_t nan; d_t nan; d_v nan"
-    pools.add("t", {"loss": 2.0, "d_avg": 40.0})
-    pools.add("t", {"loss": 3.0, "d_avg": float("nan")})
-    pools.add("v", {"d_avg": 12.34})
-    assert line() == "n; step 000007/200000; rtime 0.02; itime 1.23; loss 3.142; loss_t 2.50; d_t 40.0; d_v 12.3"
-    assert Pools(pools.state()).means("t") == {"loss": 2.5, "d_avg": 40.0}
-
-
-def test_pools_forget_the_oldest():
-    pools = Pools({"t/loss": list(range(1500))})
-    assert pools.mean("t/loss") == np.mean(range(500, 1500))
-    pools.add("t", {"loss": 0})
-    assert len(pools.state()["t/loss"]) == 1000
-
-
-@pytest.mark.slow
-def test_parameter_table():
-    text = parameter_table(PipsNetwork())
-    assert text.endswith("total params: 17.57 M")
-    rows = [line.split() for line in text.splitlines() if "module." in line]
-    assert len(rows) == 21
-    assert all(int(row[3]) > 100_000 for row in rows)
-    assert ["|", "module.delta_block.first_block_conv.conv.weight", "|", "275712", "|"] in rows
-
 
 def test_pictures():
     clip = Sliding(points=2).sample(3, 0)
@@ -288,14 +233,11 @@ def test_events_and_log(tmp_path, caplog, monkeypatch):
     run.validation = [lambda: Sliding().sample(9, 0)]
     with caplog.at_level(logging.INFO):
         run.run()
-    assert "total params: 0.00 M" in caplog.text
-    assert "; step 000002/2; " in caplog.text
-    assert "d_v 50.0" in caplog.text
-    (name,) = (tmp_path / "events").iterdir()
-    assert name.name.startswith("2_4_3_i2_5e-4s_A_aa03_")
-    assert {path.name for path in name.iterdir()} == {"t", "v"}
-    event = next((name / "t").iterdir()).read_bytes()
-    assert all(tag in event for tag in (b"total_loss", b"_/d_avg", b"_/current_lr", b"tracks/truth_and_estimate"))
+    assert "step 2 of 2: loss " in caplog.text
+    assert "validation after step 2: d_avg 50.0 %" in caplog.text
+    assert {path.name for path in (tmp_path / "events" / "aa03").iterdir()} == {"training", "validation"}
+    event = next((tmp_path / "events" / "aa03" / "training").iterdir()).read_bytes()
+    assert all(tag in event for tag in (b"loss", b"d_avg", b"learning_rate", b"tracks/truth_and_estimate"))
 
 
 # ------------------------------------------------------------------------------------------------------ options

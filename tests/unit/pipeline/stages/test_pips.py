@@ -202,7 +202,7 @@ def test_wrong_size_is_told(capsys):
     from everypoint.__main__ import main
 
     assert main(["demo-pips", "a.mp4", "--size", "512"]) == 1
-    assert "--size 512 is not HxW" in capsys.readouterr().err
+    assert "--size 512 is not a frame size" in capsys.readouterr().err
     assert main(["demo-pips", "a.mp4", "--points", "0"]) == 1
 
 

@@ -50,7 +50,6 @@ def test_a_clip_comes_back(folder):
     clips = dataset(folder)
     assert clips.names == ["000000", "000007", "000014"]
     clip = clips.sample(1)
-    assert clip.ok
     assert clip.rgb.shape == (S, 3, *SIZE)
     assert np.abs(clip.rgb.transpose(0, 2, 3, 1).astype(int) - pictures(1)).mean() < 6
     stored = {tuple(row) for row in table(1, known=8)[0]}
@@ -83,7 +82,7 @@ def test_every_clip_is_checked_not_only_the_first(tmp_path):
     other = [cv2.resize(frame, (80, 40)) for frame in pictures(0)]
     clip_files.write_clip(clip_files.clip_folder(tmp_path, 2), other, table(0), {})
     clip_files.write_clip(clip_files.clip_folder(tmp_path, 3), pictures(0), table(0)[:4], {})
-    assert dataset(tmp_path).sample(1).ok
+    assert dataset(tmp_path).sample(1) is not None
     with pytest.raises(
         InputError, match=r"000002 cannot be used: it has frames of 40x80, but the options require 48x64"
     ):
@@ -100,15 +99,11 @@ def test_a_damaged_video_is_no_sample(tmp_path, caplog):
     data = (folder / "rgb.mp4").read_bytes()
     for damaged in (data[: len(data) // 2], b"", b"no video at all"):
         (folder / "rgb.mp4").write_bytes(damaged)
-        clip = dataset(tmp_path).sample(0)
-        assert not clip.ok
-        assert clip.rgb.shape == (S, 3, *SIZE)
-        assert not clip.rgb.any()
-        assert not clip.valids.any()
+        assert dataset(tmp_path).sample(0) is None
         assert not clip_files.is_whole(folder, (S, N))
     (folder / "rgb.mp4").unlink()
-    assert not dataset(tmp_path).sample(0).ok
-    assert "corrupted mp4" in caplog.text
+    assert dataset(tmp_path).sample(0) is None
+    assert "is damaged" in caplog.text
 
 
 def test_a_clip_is_done_when_both_files_are_there_and_agree(tmp_path):
@@ -142,7 +137,7 @@ def test_clips_of_other_programs_are_read(tmp_path):
     clip_files.write_clip(folder, pictures(0), table(0), {})
     with open(folder / "track.npz", "wb") as file:
         np.savez(file, track_g=table(0).astype(np.float64))
-    assert dataset(tmp_path).sample(0).ok
+    assert dataset(tmp_path).sample(0) is not None
 
 
 def test_a_folder_without_clips_is_refused(tmp_path):

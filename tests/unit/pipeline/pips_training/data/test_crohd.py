@@ -2,14 +2,22 @@
 
 from __future__ import annotations
 
+import functools
+
 import numpy as np
 import pytest
 
+from everypoint.config.pips_training import PipsTestOptions
+from everypoint.data.video.datasets import crohd
 from everypoint.errors import InputError
-from everypoint.pipeline.pips_training.data import crohd
+from everypoint.pipeline.pips_training.data.benchmarks import videos_of
 from tests.unit.pipeline.pips_training.data.sets import put
 
 SIZE = (200, 400)
+
+
+def clips_of(root, corrected=False):
+    return list(videos_of("crohd", PipsTestOptions(crohd=str(root), compat=not corrected)))
 
 
 def write(root, heads: dict[int, dict[int, tuple[float, float, int]]], frames: int):
@@ -41,11 +49,10 @@ def test_which_heads_are_kept(tmp_path):
     }
     write(tmp_path, heads, 20)
     for corrected in (False, True):
-        (clip,) = crohd.sequences(tmp_path, corrected, least=4)
+        (clip,) = clips_of(tmp_path, corrected)
         assert (clip.name, len(clip.trajs), clip.size) == ("HT21-01_000000", 20, SIZE)
         np.testing.assert_allclose(clip.trajs[:, 0], [[50 + 10 * t, 100] for t in range(20)])
         assert clip.trajs.shape[1] == 1
-        assert clip.visibs.all()
         assert clip.valids.all()
 
 
@@ -53,23 +60,23 @@ def test_hidden_and_missing_heads_as_published_and_corrected(tmp_path):
     head = {t: (50 + 10 * t, 100, int(t not in (5, 6))) for t in range(20) if t not in (10, 11)}
     slow = {t: (100 + 2 * t, 100, 1) for t in range(20) if t != 10}  # 38 pixels, and 2 x 150 by way of (0, 0)
     write(tmp_path, {1: head, 2: slow, 3: line(range(20), 1.0)}, 20)
-    (published,) = crohd.sequences(tmp_path, False, least=4)
+    (published,) = clips_of(tmp_path, False)
     assert published.trajs.shape[1] == 2  # the slow one passes by its gap
     hidden, missing = [5, 6], [10, 11]
     np.testing.assert_allclose(published.trajs[hidden, 0], [[90, 100]] * 2)
     np.testing.assert_allclose(published.trajs[missing, 0], [[140, 100]] * 2)
-    assert np.flatnonzero(published.visibs[:, 0] == 0).tolist() == hidden + missing
     assert np.flatnonzero(published.valids[:, 0] == 0).tolist() == missing  # hidden ones are scored
-    (corrected,) = crohd.sequences(tmp_path, True, least=4)
+    (corrected,) = clips_of(tmp_path, True)
     assert corrected.trajs.shape[1] == 1
     np.testing.assert_allclose(corrected.trajs[hidden, 0], [[100, 100], [110, 100]])
     np.testing.assert_allclose(corrected.trajs[missing, 0], [[140, 100]] * 2)
     assert np.flatnonzero(corrected.valids[:, 0] == 0).tolist() == hidden + missing
 
 
-def test_clips_overlap_by_half_and_are_long_enough(tmp_path):
+def test_clips_overlap_by_half_and_are_long_enough(tmp_path, monkeypatch):
+    monkeypatch.setattr(crohd, "clip_ranges", functools.partial(crohd.clip_ranges, most=10, least=8))
     write(tmp_path, {1: {t: (50 + 60 * (t % 5), 100, 1) for t in range(23)}}, 23)
-    clips = list(crohd.sequences(tmp_path / "HT21", False, length=10, least=8))
+    clips = clips_of(tmp_path / "HT21")
     assert [(clip.name[-2:], len(clip.trajs)) for clip in clips] == [("00", 10), ("05", 10), ("10", 10), ("15", 8)]
     assert np.abs(clips[1].load(2).astype(int) - 7).max() <= 1  # picture 5 + 2, numbered 8
     assert clips[1].trajs[2, 0].tolist() == [50 + 60 * 2, 100]
@@ -77,12 +84,12 @@ def test_clips_overlap_by_half_and_are_long_enough(tmp_path):
 
 def test_what_cannot_be_used_is_named(tmp_path):
     with pytest.raises(InputError, match="contains no video of HT21"):
-        list(crohd.sequences(tmp_path))
+        clips_of(tmp_path)
     write(tmp_path, {1: line(range(3), 1.0)}, 3)
     file = tmp_path / "HT21" / "train" / "HT21-01" / "gt" / "gt.txt"
     file.write_text("1,1,a\n")
     with pytest.raises(InputError, match="cannot be read"):
-        list(crohd.sequences(tmp_path))
+        clips_of(tmp_path)
     file.write_text("1,1,2,3\n")
     with pytest.raises(InputError, match="9 numbers"):
-        list(crohd.sequences(tmp_path))
+        clips_of(tmp_path)

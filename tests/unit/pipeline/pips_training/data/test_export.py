@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import json
-import logging
 import subprocess
 import sys
 from pathlib import Path
@@ -69,7 +68,7 @@ def test_counts_and_files(undisturbed):
     assert counts["clips"] + sum(counts["failed"].values()) == 12
     assert counts["unreadable"] == []
     assert 6 <= counts["clips"] <= 12
-    assert counts["failed"]["cropping"] == 12 - counts["clips"]
+    assert counts["failed"].get("fewer than 12 tracks are left after cropping", 0) == 12 - counts["clips"]
     assert len(files) == 2 * counts["clips"]
     for name in {path.split("/")[0] for path in files}:
         table = clip_files.read_table(folder / name)
@@ -96,7 +95,7 @@ def test_every_clip_knows_where_it_comes_from(undisturbed, root):
 
 def test_a_second_run_makes_nothing(undisturbed, monkeypatch, root):
     _, counts, folder = undisturbed
-    monkeypatch.setattr(export.Export, "drawn", lambda *_: pytest.fail("a settled clip was drawn again"))
+    monkeypatch.setattr(clip_files, "write_clip", lambda *_: pytest.fail("a finished clip was written again"))
     assert run(begin(root, folder)) == counts
 
 
@@ -143,28 +142,17 @@ def test_a_killed_export_is_resumed(undisturbed, root, tmp_path):
 # ----------------------------------------------------------------------------------------------------- failures
 
 
-def test_reasons_are_told_and_counted(root, tmp_path, caplog):
-    caplog.set_level(logging.INFO)
+def test_reasons_are_counted(root, tmp_path):
     counts = run(begin(root, tmp_path / "a", points=201, strides=(1,)))
-    assert counts["failed"]["tracks"] == counts["total"] == 8
-    assert "returning before cropping: N=" in caplog.text
-    assert "need at least N=201" in caplog.text
-    assert counts["failed"] == {"tracks": 8, "edges": 0, "cropping": 0, "valid": 0}
-    caplog.clear()
-    start = begin(root, tmp_path / "b", points=199, strides=(1,), augment=False)
-    edges = run(start)
-    assert edges["failed"]["edges"] > 0
-    assert "returning after edge check: N=" in caplog.text
-    assert "_em00_aa_" in caplog.text
-    assert "; step 000001/8; this_step 000000; rtime " in caplog.text
+    assert counts["failed"] == {"fewer than 201 tracks are visible in the first frame": 8}
+    edges = run(begin(root, tmp_path / "b", points=199, strides=(1,), augment=False))
+    assert edges["failed"]["fewer than 199 tracks start away from the edges of objects"] > 0
 
 
-def test_half_of_the_tracks_are_enough_when_full_clips_are_not_asked_for(root, tmp_path, caplog):
-    caplog.set_level(logging.INFO)
+def test_half_of_the_tracks_are_enough_when_full_clips_are_not_asked_for(root, tmp_path):
     keys = {"points": 198, "strides": (1,), "augment": False}
     assert run(begin(root, tmp_path / "full", **keys))["clips"] == 0
     assert run(begin(root, tmp_path / "half", **keys, require_full=False))["clips"] > 0
-    assert "ideally we want N=198, but we will pad" in caplog.text
     padded = [clip_files.read_table(path.parent) for path in (tmp_path / "half").glob("0*/track.npz")]
     assert all((table[:, -1] == 0).all() for table in padded)
     run(begin(root, tmp_path / "compat", **keys, require_full=False, compat=True))
@@ -217,19 +205,21 @@ def test_what_gives_no_clip_is_refused(root, tmp_path):
 # -------------------------------------------------------------------------------- defects of the published chain
 
 
-def drawn(root: Path, compat: bool, index: int, augment: bool = True) -> pipeline.Drawn:
-    options = ExportOptions(**KEYS, augment=augment, compat=compat)
-    return pipeline.draw(sequence_folders(root, "train")[0], np.arange(5) + 4, options, (0, index, 0))
+def drawn(root: Path, compat: bool, index: int):
+    options = ExportOptions(**KEYS, compat=compat)
+    with contextlib.suppress(pipeline.UnusableWindowError):
+        return pipeline.draw(sequence_folders(root, "train")[0], np.arange(5) + 4, options, (0, index, 0))
+    return None
 
 
 def test_compat_changes_positions_and_nothing_that_is_drawn(root):
     compared = 0
     for index in range(12):
         right, published = drawn(root, False, index), drawn(root, True, index)
-        if right.frames is None or published.frames is None:
+        if right is None or published is None:
             continue
-        np.testing.assert_array_equal(right.frames, published.frames)
-        compared += not np.array_equal(right.table, published.table)
+        np.testing.assert_array_equal(right[0], published[0])
+        compared += not np.array_equal(right[1], published[1])
     assert compared >= 2
 
 
@@ -249,14 +239,6 @@ def test_validity_is_reversed_with_time(root, monkeypatch):
             assert not known[-1][0].all()
             return
     pytest.fail("no sample was reversed")
-
-
-def test_the_need_for_full_clips_reads_as_it_is_named(root):
-    folder = sequence_folders(root, "train")[0]
-    for full, need in ((True, 201), (False, 100)):  # 200 tracks are there
-        options = ExportOptions(**KEYS | {"points": 201}, augment=False, require_full=full)
-        drawn = pipeline.draw(folder, np.arange(5), options, (0, 0, 0))
-        assert f"need at least N={need}" in drawn.text if full else drawn.reason != "tracks"
 
 
 def test_frames_of_the_set_are_as_large_as_the_tests_think(root):

@@ -8,12 +8,12 @@ import numpy as np
 import pytest
 
 from everypoint.base.artifacts import atomic
-from everypoint.config.pips_training import ExportOptions
+from everypoint.config.pips_training import ExportOptions, PipsTestOptions
 from everypoint.errors import ArtifactError, InputError
 from everypoint.pipeline.pips_training.data import odyssey
+from everypoint.pipeline.pips_training.data.benchmarks import videos_of
 from everypoint.pipeline.pips_training.data.odyssey import (
     OdysseyDataset,
-    full_sequences,
     read_annotations,
     sequence_folders,
     windows,
@@ -52,6 +52,7 @@ def test_python_objects_are_left_where_they_are(tmp_path):
     assert read_annotations(tmp_path).known.all()
     with open(tmp_path / "anno.npz", "wb") as file:
         np.savez(file, trajs_2d=xy, visibs=good, valids=np.array(None, object))
+    read_annotations.cache_clear()
     with pytest.raises(InputError, match="neither visibs and valids"):
         read_annotations(tmp_path)
 
@@ -122,7 +123,7 @@ def whole(tmp_path, xy, seen, valid, points=256):
     for t in range(len(xy)):
         put(folder / "rgbs" / f"rgb_{t:05d}.jpg", np.zeros((540, 960, 3), np.uint8))
     write_annotations(folder, xy, seen, valid)
-    return list(full_sequences(tmp_path, points=points))
+    return list(videos_of("odyssey", PipsTestOptions(odyssey=str(tmp_path), points=points)))
 
 
 def test_rules_of_the_full_length_test(tmp_path):
@@ -139,12 +140,11 @@ def test_rules_of_the_full_length_test(tmp_path):
     assert (sequence.name, sequence.size) == ("a", (540, 960))
     assert sequence.trajs.shape == (10, 4, 2)  # tracks 0, 1, 5, 7
     np.testing.assert_array_equal(sequence.trajs[3, 1], 0)
-    assert sequence.valids[3].tolist() == sequence.visibs[3].tolist() == [1, 0, 1, 1]
-    assert sequence.valids[6].tolist() == sequence.visibs[6].tolist() == [1, 1, 0, 1]
+    assert sequence.valids[3].tolist() == [1, 0, 1, 1]
+    assert sequence.valids[6].tolist() == [1, 1, 0, 1]
     assert sequence.valids[8].tolist() == [1, 1, 1, 1]
-    assert sequence.visibs[8].tolist() == [1, 1, 1, 0]
     assert sequence.load(9).shape == (540, 960, 3)
-    assert sequence.trajs.dtype == sequence.visibs.dtype == sequence.valids.dtype == np.float32
+    assert sequence.trajs.dtype == np.float32
 
 
 def test_tracks_of_the_test_are_taken_evenly_and_clamped(tmp_path):
@@ -161,7 +161,7 @@ def test_tracks_of_the_test_are_taken_evenly_and_clamped(tmp_path):
 def test_a_sequence_without_good_tracks_is_left_out(tmp_path, caplog):
     xy, good = np.full((10, 3, 2), 100, np.float32), np.zeros((10, 3), bool)
     assert whole(tmp_path, xy, good, good) == []
-    assert "has no usable track" in caplog.text
+    assert "no track meets" in caplog.text
 
 
 # ------------------------------------------------------------------------------------------------- fine-tuning
@@ -180,9 +180,11 @@ def test_samples_depend_on_seed_index_and_epoch_alone(root):
     assert len(one) == 2 * (5 + 2)
     two.sample(3)  # an earlier draw changes nothing
     for index in (0, 9):
-        for a, b in zip(one.sample(index, 1), two.sample(index, 1)):
+        for a, b in zip(one.sample(index, 1) or (), two.sample(index, 1) or (), strict=True):
             np.testing.assert_array_equal(a, b)
-    index, clip = next((n, clip) for n in range(14) if (clip := one.sample(n)).ok)
+    index, clip = next(
+        (n, clip) for n in range(14) if (clip := one.sample(n)) and one.sample(n, 1) and dataset(1).sample(n)
+    )
     assert clip.rgb.shape == (6, 3, 80, 112)
     assert clip.rgb.dtype == np.uint8
     assert clip.trajs.shape == (6, 16, 2)
@@ -208,10 +210,7 @@ def test_data_sets_travel_to_loader_workers(root):
 
 
 def test_a_sample_with_too_few_tracks_is_no_sample(root):
-    clip = data_set(root, 6, 500, (64, 80), (1,), False, 0).sample(0)
-    assert not clip.ok
-    assert not clip.rgb.any()
-    assert clip.trajs.shape == (6, 500, 2)
+    assert data_set(root, 6, 500, (64, 80), (1,), False, 0).sample(0) is None
 
 
 def test_a_data_set_that_is_too_short_is_refused(root):

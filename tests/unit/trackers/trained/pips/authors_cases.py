@@ -9,8 +9,8 @@ import torch
 from everypoint.config.pips_training import PipsTestOptions
 from everypoint.data.scenes.heads import write_heads
 from everypoint.data.scenes.odyssey import write_odyssey
-from everypoint.pipeline.pips_training.data import crohd
-from everypoint.pipeline.pips_training.testing import COLUMNS, measure_sequence, videos_of
+from everypoint.pipeline.pips_training.data.benchmarks import videos_of
+from everypoint.pipeline.pips_training.testing import COLUMNS, measure_sequence
 from everypoint.pipeline.pips_training.train_data import Batch
 from everypoint.pipeline.pips_training.trainer import PipsTrainer
 from everypoint.trackers.trained.pips.network import PipsInference
@@ -63,7 +63,7 @@ def write_test_set(name, folder):
 
 def our_scores(name, folder):
     """d_avg, survival and median error of the first video."""
-    chosen = PipsTestOptions(**TEST, tapvid=str(folder / "tapvid_davis.pkl"), odyssey=str(folder))
-    videos = crohd.sequences(folder, least=2) if name == "crohd" else videos_of(name, chosen)[0]
+    chosen = PipsTestOptions(**TEST, tapvid=str(folder / "tapvid_davis.pkl"), odyssey=str(folder), crohd=str(folder))
+    videos = videos_of(name, chosen)
     scores = measure_sequence(PipsInference(formula_network(), torch.device("cpu")), next(videos), chosen)
     return [scores[column] for column in COLUMNS]

@@ -41,7 +41,7 @@ class Sliding:
         start = random.uniform(16, [w - 16, h - 16], (self.points, 2))
         trajs = start + np.arange(self.frames)[:, None, None] * step
         ones = np.ones(trajs.shape[:2], np.float32)
-        return Sample(np.stack(rgb), trajs.astype(np.float32), ones, ones, True)
+        return Sample(np.stack(rgb), trajs.astype(np.float32), ones, ones)
 
 
 def options(**changes) -> PipsTrainOptions:
