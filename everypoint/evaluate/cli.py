@@ -209,13 +209,13 @@ def _evaluate(path: Path, truth: GroundTruth, arguments: argparse.Namespace) -> 
         notes["range"] = f"only the tracked frames count: {frames[0]} to {frames[-1]} in steps of {frames.step}"
     clip, modes, stride = _own_protocol(truth, arguments), [arguments.query_mode or "strided"], arguments.stride
     has_occluded_queries = clip is not None and not clip.labels.visible[0].all()
-    found = load_prediction(path, _queries(truth, arguments), _layout(arguments), joints=has_occluded_queries)
+    tracks, assumed = load_prediction(path, _queries(truth, arguments), _layout(arguments), joints=has_occluded_queries)
     if clip:
-        result = evaluate_dataset(found.tracks, *clip, rows_by=found.rows_by)
+        result = evaluate_dataset(tracks, *clip)
     else:
-        result = evaluate_tracks(found.tracks, truth.points, truth.occluded, modes, stride, rows_by=found.rows_by)
-    result["protocol"] |= {"rows_matched_by": found.rows_known_by, "visibility": "predicted"} | found.notes
-    return {"video": truth.name, "notes": notes | found.notes} | result
+        result = evaluate_tracks(tracks, truth.points, truth.occluded, modes, stride)
+    result["protocol"] |= {"visibility": "predicted"} | assumed
+    return {"video": truth.name, "notes": notes | assumed} | result
 
 
 def _evaluate_joints(arguments: argparse.Namespace) -> dict[str, Any]:
@@ -224,8 +224,8 @@ def _evaluate_joints(arguments: argparse.Namespace) -> dict[str, Any]:
     from everypoint.evaluate.predictions import load_prediction, tracked_frames
 
     joints = read_joints(arguments.truth, tracked_frames(arguments.prediction))
-    found = load_prediction(arguments.prediction, joint_queries(joints), _layout(arguments), joints=True)
-    return {"video": arguments.truth.stem, "notes": found.notes} | evaluate_joints(found.tracks, joints)
+    tracks, assumed = load_prediction(arguments.prediction, joint_queries(joints), _layout(arguments), joints=True)
+    return {"video": arguments.truth.stem, "notes": assumed} | evaluate_joints(tracks, joints)
 
 
 def _range(values: Iterable[int]) -> str:

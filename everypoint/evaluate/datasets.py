@@ -15,7 +15,7 @@ from everypoint.base.artifacts.stored_tracks import Tracks
 from everypoint.data.video.datasets.base import Labels, Reader
 from everypoint.data.video.datasets.ego_points import EgoLabels, EgoPoints
 from everypoint.errors import InputError
-from everypoint.evaluate.protocol import RowsBy, find_rows, results_of
+from everypoint.evaluate.protocol import find_rows, protocol_of, results_of
 from everypoint.evaluate.sampling import SampledQueries
 from everypoint.evaluate.survival import pips_metrics
 from everypoint.evaluate.tapvid import SCORED_SIZE, THRESHOLDS
@@ -33,9 +33,7 @@ def dataset_queries(labels: Labels, size: Size) -> SampledQueries:
     return SampledQueries(np.insert(first[:, ::-1], 0, 0, axis=1), *labels.annotations(size), ids)
 
 
-def evaluate_dataset(
-    tracks: Tracks, reader: Reader, labels: Labels, size: Size, *, rows_by: RowsBy = "ids"
-) -> dict[str, Any]:
+def evaluate_dataset(tracks: Tracks, reader: Reader, labels: Labels, size: Size) -> dict[str, Any]:
     """As :func:`everypoint.evaluate.protocol.evaluate_tracks`, with the data set's name in place of a query mode.
 
     ``labels`` are in raster pixels of frames of ``size``. The scores also have TAP-Vid's metrics and AJ_RD, of the
@@ -45,20 +43,12 @@ def evaluate_dataset(
         why = f"they have {len(tracks.xy)} and {len(labels.xy)} frames"
         raise InputError("tracks and labels do not match", why, "track all frames of the clip")
     sampled, seen = dataset_queries(labels, size), labels.visible[0]
-    rows = find_rows(tracks, sampled, rows_by)
+    rows = find_rows(tracks, sampled)
     of_seen = SampledQueries(*(array[seen] for array in vars(sampled).values()))
     results = results_of(tracks, rows[seen], of_seen, "first")
     xy = scale_raster(tracks.xy[:, rows].astype(np.float64), tracks.frame_size, size)
     results["modes"] |= METRICS[reader.name](labels, xy, tracks.visible[:, rows], size) | {"queries": len(rows)}
-    protocol = {
-        "dataset": reader.name,
-        "query_modes": [reader.name],
-        "frames": len(xy),
-        "annotated_tracks": labels.count,
-        "original_size": list(size),
-        "working_size": tracks.meta.get("working_size"),
-        "scored_size": list(SCORED_SIZE),
-    }
+    protocol = protocol_of(tracks, [reader.name], labels.count) | {"dataset": reader.name, "original_size": list(size)}
     return {"protocol": protocol} | {key: {reader.name: value} for key, value in results.items()}
 
 

@@ -13,6 +13,7 @@ import numpy as np
 from everypoint.base.artifacts.stored_tracks import Tracks
 from everypoint.data.video.sources.badja import LABELLED, Joints
 from everypoint.errors import InputError
+from everypoint.evaluate.protocol import protocol_of
 from everypoint.evaluate.sampling import SampledQueries
 from everypoint.geometry import length
 
@@ -42,13 +43,6 @@ def evaluate_joints(tracks: Tracks, joints: Joints) -> dict[str, Any]:
     if tracks.visible.shape != joints.visible.shape:
         why = f"their frames and points are {tracks.visible.shape} and {joints.visible.shape}"
         raise InputError("tracks and joints do not match", why, "track the joints of the first labelled frame")
-    protocol = {
-        "query_modes": [MODE],
-        "frames": len(tracks.xy),
-        "annotated_tracks": len(IDS),
-        "original_size": list(tracks.frame_size),
-        "working_size": tracks.meta.get("working_size"),
-        "scored_size": list(SCORED_SIZE),
-    }
+    protocol = protocol_of(tracks, [MODE], len(IDS)) | {"scored_size": list(SCORED_SIZE)}
     scores = joint_scores(joints, tracks.xy / tracks.frame_size[::-1], tracks.visible)
     return {"protocol": protocol, "modes": {MODE: scores}, "per_frame": {}}

@@ -21,7 +21,6 @@ def redetection_metrics(
     gt_occluded: np.ndarray,
     pred_tracks: np.ndarray,
     pred_occluded: np.ndarray,
-    known: np.ndarray | None = None,
 ) -> dict[str, float]:
     """AJ_RD of one video, as a fraction; empty if no point returns.
 
@@ -37,15 +36,12 @@ def redetection_metrics(
         gt_occluded: true occlusion.
         pred_tracks: predicted positions. One that is not finite is wrong.
         pred_occluded: predicted occlusion.
-        known: bool [N, T], false where a label is unknown too.
 
     Returns:
         ``aj_rd_D``, the mean over the returns after at least D = 1, 4, 16, 64 and 256 frames, for each D that has any;
         and ``aj_rd``, the mean of these.
     """
     counted = np.arange(gt_occluded.shape[1]) >= np.asarray(query_frames)[:, None]
-    if known is not None:
-        counted &= known
     visible, occluded = has_position(gt_tracks, gt_occluded) & counted, gt_occluded & counted
     track, frame, absence = _returns(visible, occluded)
     if not len(track):

@@ -15,7 +15,7 @@ from everypoint.base.artifacts.external.containers import load_arrays
 from everypoint.base.artifacts.external.tracks import ExternalTracks, is_own_file, tracks_in
 from everypoint.base.artifacts.stored_tracks import Tracks, load_tracks
 from everypoint.errors import InputError, shown
-from everypoint.evaluate.protocol import RowsBy, rows_by_query
+from everypoint.evaluate.protocol import rows_by_query
 from everypoint.evaluate.query_check import MIN_GAIN, Targets, check_tracks, check_visibility, median_miss
 from everypoint.evaluate.sampling import SampledQueries
 from everypoint.geometry import index_to_raster
@@ -34,34 +34,20 @@ class Layout:
     check: bool = True
 
 
-@dataclass(frozen=True)
-class Prediction:
-    """Predicted tracks, and how they were read.
-
-    Attributes:
-        tracks: those of another program have one row per query, in the order of the queries.
-        rows_by: how the track of a query is found in ``tracks``.
-        rows_known_by: how it was found in the file.
-        notes: assumptions that affect the scores, by topic.
-    """
-
-    tracks: Tracks
-    rows_by: RowsBy
-    rows_known_by: RowsBy
-    notes: dict[str, str]
-
-
-def load_prediction(path: Path, sampled: SampledQueries, layout: Layout, *, joints: bool = False) -> Prediction:
+def load_prediction(
+    path: Path, sampled: SampledQueries, layout: Layout, *, joints: bool = False
+) -> tuple[Tracks, dict[str, str]]:
     """Read a ``tracks.npz`` of everypoint, or anything that :mod:`everypoint.base.artifacts.external` reads.
 
     ``sampled`` are the benchmark's queries, divided by (W, H). BADJA's ``joints`` may be occluded in their query frame.
+    Returns the tracks, and notes by topic on the assumptions that affect their scores.
     Raises :class:`InputError` with the likely cause if the tracks do not belong to these queries.
     """
     if not path.exists():
         raise InputError(f"{shown(path)} does not exist", cure="use a file with tracks")
     arrays = load_arrays(path)
     if is_own_file(arrays):
-        return _own_prediction(path, sampled.gt_occluded.shape[1], layout.size)
+        return _own_tracks(path, sampled.gt_occluded.shape[1], layout.size), {}
     found = tracks_in(arrays, shown(path))
     found = replace(found, xy=found.xy[..., ::-1]) if layout.columns == "yx" else found
     size = layout.size or found.frame_size
@@ -84,8 +70,7 @@ def load_prediction(path: Path, sampled: SampledQueries, layout: Layout, *, join
         if not joints:
             check_visibility(found.source, visible, targets)
     queries = np.column_stack([targets.frames, targets.positions * size[::-1]])
-    tracks = Tracks(xy, visible, visible.astype(np.float32), queries, sampled.ids, size, fps=1.0)
-    return Prediction(tracks, "order", "order" if found.queries is None else "queries", notes)
+    return Tracks(xy, visible, visible.astype(np.float32), queries, sampled.ids, size, fps=1.0), notes
 
 
 def tracked_frames(path: Path) -> range | None:
@@ -97,7 +82,7 @@ def tracked_frames(path: Path) -> range | None:
     return range(start, start + stride * len(tracks.xy), stride)
 
 
-def _own_prediction(path: Path, frames: int, size: tuple[int, int] | None) -> Prediction:
+def _own_tracks(path: Path, frames: int, size: tuple[int, int] | None) -> Tracks:
     tracks = load_tracks(path)
     if size is not None and size != tracks.frame_size:
         height, width = tracks.frame_size
@@ -105,9 +90,7 @@ def _own_prediction(path: Path, frames: int, size: tuple[int, int] | None) -> Pr
     if len(tracks.xy) != frames:
         what = f"{path}: tracks have shape {tracks.xy.shape}, the ground truth has {frames} frames"
         raise InputError(what, cure="use annotations of all frames of the video")
-    by_ids = any(str(name).startswith(("first-", "strided-")) for name in tracks.query_ids)
-    rows_by: RowsBy = "ids" if by_ids else "queries"
-    return Prediction(tracks, rows_by, rows_by, {})
+    return tracks
 
 
 def _visibility_note(found: ExternalTracks, threshold: float | None) -> dict[str, str]:
@@ -126,16 +109,16 @@ def _rows(source: str, queries: np.ndarray, size: tuple[int, int], sampled: Samp
     """
     for candidate in _query_readings(queries, size, sampled):
         with contextlib.suppress(InputError):
-            return rows_by_query(candidate, sampled)
+            return rows_by_query(candidate, size, sampled)
     try:
-        return rows_by_query(_only_queries(queries, size), sampled)
+        return rows_by_query(queries, size, sampled)
     except InputError as error:
         why = ", but ".join(filter(None, (error.what, error.why)))
         raise InputError(f"the queries in {source} are not those of the benchmark", why, WRONG_QUERIES) from None
 
 
-def _query_readings(queries: np.ndarray, size: tuple[int, int], sampled: SampledQueries) -> Iterator[Tracks]:
-    """Yield each possible interpretation of a file's queries [N, 3], as tracks without frames.
+def _query_readings(queries: np.ndarray, size: tuple[int, int], sampled: SampledQueries) -> Iterator[np.ndarray]:
+    """Yield each possible interpretation of a file's queries [N, 3], as rows (t, x, y).
 
     Each order of the columns is tried with raster coordinates, with index coordinates, and with the points rescaled to
     the bounding box of the benchmark's queries. The last one covers an unknown frame size.
@@ -147,13 +130,7 @@ def _query_readings(queries: np.ndarray, size: tuple[int, int], sampled: Sampled
         if len(xy) and len(wanted) and np.isfinite(xy).all():
             normalised = (xy - xy.min(axis=0)) / np.maximum(np.ptp(xy, axis=0), np.finfo(np.float32).tiny)
             readings.append(wanted.min(axis=0) + normalised * np.ptp(wanted, axis=0))
-        yield from (_only_queries(np.column_stack([frames, reading]), size) for reading in readings)
-
-
-def _only_queries(queries: np.ndarray, size: tuple[int, int]) -> Tracks:
-    """Tracks without any frames."""
-    empty = np.zeros((0, len(queries)))
-    return Tracks(np.zeros((*empty.shape, 2)), empty > 0, empty, queries, np.full(len(queries), ""), size, fps=1.0)
+        yield from (np.column_stack([frames, reading]) for reading in readings)
 
 
 def _frames_first(

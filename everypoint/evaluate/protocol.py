@@ -7,7 +7,7 @@ Scores always refer to 256x256 pixels, whatever the size of the video.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import Any, Literal
+from typing import Any
 
 import numpy as np
 
@@ -27,7 +27,7 @@ from everypoint.evaluate.tapvid import (
     temporal_coherence,
 )
 
-RowsBy = Literal["ids", "queries", "order"]
+TRACK_THESE_QUERIES = "track with the queries of these annotations and this query mode and stride"
 QUERY_TOLERANCE = 0.05  # largest distance between the query of a track and the annotated one, in pixels at 256x256
 
 
@@ -70,7 +70,6 @@ def evaluate_tracks(
     stride: int = 5,
     *,
     working_size: tuple[int, int] | None = None,
-    rows_by: RowsBy = "ids",
 ) -> dict[str, Any]:
     """All metrics for the tracks of one video.
 
@@ -82,11 +81,10 @@ def evaluate_tracks(
         modes: query modes, scored separately.
         stride: frames between queries in mode ``strided``.
         working_size: (H, W) of the frames that the method saw, for the protocol only.
-        rows_by: how the track of a query is found: by its id, by its frame and position, or by the order of both.
 
     Returns:
-        ``protocol`` (the conditions of the measurement), ``modes`` (mode -> AJ_RD and the scores of
-        :func:`score_rows`), ``per_frame`` (mode -> curves ``average_jaccard`` and ``error_median``, lists over frames)
+        ``protocol`` (the conditions of the measurement), ``modes`` (mode -> the scores of
+        :func:`results_of`), ``per_frame`` (mode -> curves ``average_jaccard`` and ``error_median``, lists over frames)
         and ``by_time`` (mode -> see :func:`everypoint.evaluate.over_time.accuracy_by_time`).
 
     Raises:
@@ -102,74 +100,59 @@ def evaluate_tracks(
     results: dict[str, Any] = {"modes": {}, "per_frame": {}, "by_time": {}}
     for mode in modes:
         sampled = sample_queries(points, occluded, mode, stride)
-        for key, value in results_of(tracks, find_rows(tracks, sampled, rows_by), sampled, mode).items():
+        for key, value in results_of(tracks, find_rows(tracks, sampled), sampled, mode).items():
             results[key][mode] = value
-    size = working_size or tracks.meta.get("working_size")
-    protocol = {
-        "query_modes": list(modes),
+    protocol = protocol_of(tracks, modes, len(occluded)) | {
         "query_stride": stride,
-        "frames": int(occluded.shape[1]),
-        "annotated_tracks": int(occluded.shape[0]),
-        "original_size": list(tracks.frame_size),
-        "working_size": list(size) if size else None,
-        "scored_size": list(SCORED_SIZE),
         "thresholds": list(THRESHOLDS),
         "pips_tracks": "queried at frame 0, valid where visible in truth",
     }
-    return {"protocol": protocol} | results
+    return {"protocol": protocol | ({"working_size": list(working_size)} if working_size else {})} | results
+
+
+def protocol_of(tracks: Tracks, modes: Sequence[str], annotated_tracks: int) -> dict[str, Any]:
+    """The entries that the protocols of all benchmarks have."""
+    return {
+        "query_modes": list(modes),
+        "frames": len(tracks.xy),
+        "annotated_tracks": annotated_tracks,
+        "original_size": list(tracks.frame_size),
+        "working_size": list(tracks.meta.get("working_size") or ()) or None,
+        "scored_size": list(SCORED_SIZE),
+    }
 
 
 def results_of(tracks: Tracks, rows: np.ndarray, sampled: SampledQueries, mode: QueryMode) -> dict[str, Any]:
-    """The items ``modes``, ``per_frame`` and ``by_time`` of one query mode; arguments as in :func:`score_rows`."""
-    scores, curves = score_rows(tracks, rows, sampled, mode)
-    gt, pred, hidden = _scaled_arrays(tracks, rows, sampled)
-    arrays = sampled.frames, gt, sampled.gt_occluded, pred, hidden
-    scores |= redetection_metrics(*arrays)
-    return {"modes": scores, "per_frame": curves, "by_time": accuracy_by_time(*arrays, mode)}
-
-
-def _scaled_arrays(tracks: Tracks, rows: np.ndarray, sampled: SampledQueries) -> tuple[np.ndarray, ...]:
-    """True and predicted tracks [M, T, 2] at 256x256, and the predicted occlusion [M, T]."""
-    pred = _scale(tracks.xy[:, rows].transpose(1, 0, 2), tracks.frame_size)
-    return _scale(sampled.gt_tracks, (1, 1)), pred, ~tracks.visible[:, rows].T | ~np.isfinite(pred).all(axis=-1)
-
-
-def score_rows(
-    tracks: Tracks, rows: np.ndarray, sampled: SampledQueries, mode: QueryMode
-) -> tuple[dict[str, float], dict[str, list[float]]]:
-    """Scores and curves for some of the tracks.
+    """The items ``modes``, ``per_frame`` and ``by_time`` of :func:`evaluate_tracks` for one query mode.
 
     Positions are scaled to 256x256. A point predicted without a position counts as predicted occluded.
+
+    TAP-Vid's scores and AJ_RD are fractions. ``temporal_coherence`` and ``temporal_coherence_predvis`` are in pixels.
+    PIPs++'s d_1 .. d_16, d_avg and survival_16 are in percent and median_l2 in pixels. As in PIPs++'s own test, these
+    use only queries at frame 0 and frames in which the point is truly visible, and ignore predicted visibility.
+    ``queries`` and ``pips_queries`` are the numbers of queries.
 
     Args:
         tracks: the tracks.
         rows: int [M], the track of each query.
         sampled: M queries with ground truth, divided by (W, H).
         mode: the query mode, which determines the scored frames.
-
-    Returns:
-        The scores and the curves (see :func:`evaluate_tracks`). TAP-Vid's scores are fractions. ``temporal_coherence``
-        and ``temporal_coherence_predvis`` are in pixels. PIPs++'s d_1 .. d_16, d_avg and survival_16 are in percent and
-        median_l2 in pixels. As in PIPs++'s own test, these use only queries at frame 0 and frames in which the point is
-        truly visible, and ignore predicted visibility. ``queries`` and ``pips_queries`` are the numbers of queries.
     """
-    query, (gt, pred, hidden) = sampled.query_points, _scaled_arrays(tracks, rows, sampled)
-    arrays = (query, gt, sampled.gt_occluded, pred, hidden)
+    gt, pred = _scale(sampled.gt_tracks, (1, 1)), _scale(tracks.xy[:, rows].swapaxes(0, 1), tracks.frame_size)
+    hidden = ~tracks.visible[:, rows].T | ~np.isfinite(pred).all(axis=-1)
+    query, arrays, from_start = sampled.query_points, (gt, sampled.gt_occluded, pred, hidden), sampled.frames == 0
 
-    scores = {name: float(value) for name, value in tapvid_metrics(*arrays, mode).items()}
+    scores = {name: float(value) for name, value in tapvid_metrics(query, *arrays, mode).items()}
     scores["temporal_coherence"] = temporal_coherence(gt, sampled.gt_occluded, pred)
-    scores["temporal_coherence_predvis"] = temporal_coherence(gt, sampled.gt_occluded, pred, hidden)
-    from_start = sampled.frames == 0
-    scores |= pips_metrics(
-        pred[from_start].transpose(1, 0, 2),
-        gt[from_start].transpose(1, 0, 2),
-        has_position(gt, sampled.gt_occluded)[from_start].T,
-        SCORED_SIZE,
-    )
+    scores["temporal_coherence_predvis"] = temporal_coherence(*arrays)
+    scores |= pips_metrics(*(of[from_start].swapaxes(0, 1) for of in (pred, gt, has_position(gt, sampled.gt_occluded))))
     scores |= {"queries": len(rows), "pips_queries": int(from_start.sum())}
-    jaccard = tapvid_metrics(*arrays, mode, axis=0)["average_jaccard"]
-    errors = median_errors(query, gt, sampled.gt_occluded, pred, mode)
-    return scores, {"average_jaccard": jaccard.tolist(), "error_median": errors.tolist()}
+    scores |= redetection_metrics(sampled.frames, *arrays)
+    curves = {
+        "average_jaccard": tapvid_metrics(query, *arrays, mode, axis=0)["average_jaccard"].tolist(),
+        "error_median": median_errors(query, gt, sampled.gt_occluded, pred, mode).tolist(),
+    }
+    return {"modes": scores, "per_frame": curves, "by_time": accuracy_by_time(sampled.frames, *arrays, mode)}
 
 
 def _scale(points: np.ndarray, size: tuple[int, int]) -> np.ndarray:
@@ -177,70 +160,58 @@ def _scale(points: np.ndarray, size: tuple[int, int]) -> np.ndarray:
     return geometry.scale_raster(np.asarray(points, np.float64), size, SCORED_SIZE)
 
 
-def find_rows(tracks: Tracks, sampled: SampledQueries, rows_by: RowsBy) -> np.ndarray:
-    """The track of every query, int64 [M]; ``rows_by`` is as in :func:`evaluate_tracks`."""
-    if rows_by == "order":
-        return np.arange(len(sampled.ids))
-    return rows_by_id(tracks, sampled) if rows_by == "ids" else rows_by_query(tracks, sampled)
-
-
-def rows_by_id(tracks: Tracks, sampled: SampledQueries) -> np.ndarray:
-    """Find the track of every query by its id, int64 [M].
+def find_rows(tracks: Tracks, sampled: SampledQueries) -> np.ndarray:
+    """The track of every query, int64 [M]: by its id if the tracks have a benchmark's ids, else by its query.
 
     Raises :class:`InputError` if a track is missing or was made for another point.
     """
     row_of = {str(name): row for row, name in enumerate(tracks.query_ids)}
-    missing = [str(name) for name in sampled.ids if str(name) not in row_of]
-    if missing:
-        raise InputError(
-            f"{len(missing)} of {len(sampled.ids)} queries have no track, for example {missing[0]!r}",
-            cure="track with the queries of these annotations and this query mode and stride",
-        )
+    if not any(name.startswith(("first-", "strided-")) for name in row_of):
+        return rows_by_query(tracks.queries, tracks.frame_size, sampled)
+    if missing := [str(name) for name in sampled.ids if str(name) not in row_of]:
+        what = f"{len(missing)} of {len(sampled.ids)} queries have no track, for example {missing[0]!r}"
+        raise InputError(what, cure=TRACK_THESE_QUERIES)
     rows = np.array([row_of[str(name)] for name in sampled.ids], dtype=np.int64)
-    return _checked(tracks, sampled, rows)
+    _check_queries(_scaled_queries(tracks.queries[rows], tracks.frame_size), sampled)
+    return rows
 
 
-def rows_by_query(tracks: Tracks, sampled: SampledQueries) -> np.ndarray:
-    """Find the track of every query by frame and position, int64 [M]: the nearest one queried in the same frame.
+def rows_by_query(queries: np.ndarray, size: tuple[int, int], sampled: SampledQueries) -> np.ndarray:
+    """For each annotated query, the nearest one in its frame among ``queries`` (t, x, y) of a ``size``, int64 [M].
 
     Raises :class:`InputError` if there is none within 0.05 pixels at 256x256.
     """
-    queries, wanted = _tracked_queries(tracks), _annotated_queries(sampled)
+    queries, wanted = _scaled_queries(queries, size), _annotated_queries(sampled)
     rows = np.zeros(len(wanted), np.int64)
     for m, query in enumerate(wanted):
         candidates = np.flatnonzero(queries[:, 0] == query[0])
         if not len(candidates):
-            raise InputError(
-                f"no track has its query at frame {int(query[0])}, which {str(sampled.ids[m])!r} needs",
-                cure="track with the queries of these annotations and this query mode and stride",
-            )
+            what = f"no track has its query at frame {int(query[0])}, which {str(sampled.ids[m])!r} needs"
+            raise InputError(what, cure=TRACK_THESE_QUERIES)
         rows[m] = candidates[np.argmin(np.abs(queries[candidates, 1:] - query[1:]).max(axis=1))]
-    return _checked(tracks, sampled, rows)
+    _check_queries(queries[rows], sampled)
+    return rows
 
 
-def _checked(tracks: Tracks, sampled: SampledQueries, rows: np.ndarray) -> np.ndarray:
-    """Return ``rows`` if each track was made for its query point; otherwise raise :class:`InputError`."""
-    queries, wanted = _tracked_queries(tracks)[rows], _annotated_queries(sampled)
-    off = np.abs(queries - wanted)  # [M, 3]
-    wrong = np.flatnonzero((off[:, 0] > 0) | ~(off[:, 1:].max(axis=1, initial=0) <= QUERY_TOLERANCE))
-    if len(wrong):
-        n = wrong[0]
+def _check_queries(queries: np.ndarray, sampled: SampledQueries) -> None:
+    """Raise :class:`InputError` unless ``queries`` [M, 3] at 256x256 are the annotated ones."""
+    wanted = _annotated_queries(sampled)
+    off = np.abs(queries - wanted)
+    for n in np.flatnonzero((off[:, 0] > 0) | ~(off[:, 1:].max(axis=1, initial=0) <= QUERY_TOLERANCE))[:1]:
         raise InputError(
             f"the track for {str(sampled.ids[n])!r} was made for query (t, x, y) = {_triple(queries[n])} at 256x256",
             f"in the annotations it is {_triple(wanted[n])}",
             "use the annotations that the tracks were made from",
         )
-    return rows
 
 
-def _tracked_queries(tracks: Tracks) -> np.ndarray:
-    """Queries (t, x, y) of tracks, scaled to 256x256, float64 [N, 3]."""
-    return np.column_stack([tracks.queries[:, 0], _scale(tracks.queries[:, 1:], tracks.frame_size)])
+def _scaled_queries(queries: np.ndarray, size: tuple[int, int]) -> np.ndarray:
+    """Queries (t, x, y) in frames of ``size``, scaled to 256x256, float64 [N, 3]."""
+    return np.column_stack([queries[:, 0], _scale(queries[:, 1:], size)])
 
 
 def _annotated_queries(sampled: SampledQueries) -> np.ndarray:
-    """Queries (t, x, y) of annotations, scaled to 256x256, float64 [M, 3]."""
-    return np.column_stack([sampled.query_points[:, 0], _scale(sampled.query_points[:, [2, 1]], (1, 1))])
+    return _scaled_queries(sampled.query_points[:, [0, 2, 1]], (1, 1))
 
 
 def _triple(query: np.ndarray) -> str:

@@ -79,7 +79,6 @@ def test_both_orders_and_all_spellings(tmp_path, truth, capsys):
         path, _ = predict(tmp_path, **changes)
         result = scores_of(capsys, path, truth, "--video", "cat")["videos"][0]
         assert result["modes"]["strided"]["average_jaccard"] == 1
-        assert result["protocol"]["rows_matched_by"] == "order"
 
 
 def test_size_scales_and_missing_visibility_is_said(tmp_path, truth, capsys):
@@ -108,7 +107,6 @@ def test_rows_are_matched_by_queries(tmp_path, truth, capsys):
     )
     result = scores_of(capsys, path, truth, "--video", "cat")["videos"][0]
     assert result["modes"]["strided"]["average_jaccard"] == 1
-    assert result["protocol"]["rows_matched_by"] == "queries"
 
 
 def test_our_own_tracks_and_annotations_npz(tmp_path, capsys):

@@ -9,7 +9,7 @@ import torch
 
 from everypoint.errors import InputError
 from everypoint.evaluate.predictions import Layout, load_prediction
-from everypoint.evaluate.protocol import score_rows
+from everypoint.evaluate.protocol import results_of
 from everypoint.evaluate.sampling import sample_queries
 from everypoint.evaluate.tapvid import tapvid_metrics
 
@@ -80,8 +80,8 @@ def write(path, seed, sampled, xy, seen, size, mistakes):
 
 
 def scored(path, sampled, mode, layout):
-    tracks = load_prediction(path, sampled, layout).tracks
-    return score_rows(tracks, np.arange(len(sampled.ids)), sampled, mode)[0]["average_jaccard"]
+    tracks, _ = load_prediction(path, sampled, layout)
+    return results_of(tracks, np.arange(len(sampled.ids)), sampled, mode)["modes"]["average_jaccard"]
 
 
 @pytest.mark.parametrize("seeds", [range(40), pytest.param(range(40, 600), marks=pytest.mark.slow)])

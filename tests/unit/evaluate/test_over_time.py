@@ -28,7 +28,8 @@ def of_one_track(labels, query=0):
     """The scores of a tracker that calls every frame visible. Labels are v (visible), o (occluded) or ? (unknown)."""
     letters = np.array([list(labels)])
     xy = np.zeros((*letters.shape, 2))
-    return redetection_metrics(np.array([query]), xy, letters == "o", xy, letters == "", letters != "?")
+    truth = np.where((letters == "?")[..., None], np.nan, xy)
+    return redetection_metrics(np.array([query]), truth, letters == "o", xy, letters == "")
 
 
 def test_only_a_longest_absence_after_the_query_counts():

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import dataclasses
-
 import numpy as np
 import pytest
 
@@ -162,11 +160,11 @@ def test_rows_are_found_by_their_query_points():
     tracks = tracked(points, occluded, modes=("strided",))
     sampled = sample_queries(points, occluded, "strided")
     named = [tracks.query_ids.tolist().index(name) for name in sampled.ids]
-    np.testing.assert_array_equal(rows_by_query(tracks, sampled), named)
+    np.testing.assert_array_equal(rows_by_query(tracks.queries, SIZE, sampled), named)
     with pytest.raises(InputError, match=r"no track has its query at frame \d+, which '[a-z]+-"):
-        rows_by_query(dataclasses.replace(tracks, queries=tracks.queries + np.array([0.5, 0, 0])), sampled)
+        rows_by_query(tracks.queries + np.array([0.5, 0, 0]), SIZE, sampled)
     with pytest.raises(InputError, match="made for query"):
-        rows_by_query(dataclasses.replace(tracks, queries=tracks.queries + np.array([0, 1, 0])), sampled)
+        rows_by_query(tracks.queries + np.array([0, 1, 0]), SIZE, sampled)
 
 
 def test_mean_over_videos_counts_what_it_leaves_out():
