@@ -9,14 +9,14 @@ Frames are numbered as in the source video: frame t of the tracks is its frame `
 
 from __future__ import annotations
 
-import hashlib
+import functools
 import logging
 import os
 import re
 import unicodedata
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
@@ -175,23 +175,12 @@ def write(
 def _write_folder(tracks: Tracks, out: Path, kind: str, first: int) -> None:
     """Write a folder with one file per track. It appears only when it is complete."""
     check_replaceable(out)
-    make = PER_TRACK[kind]
-    folder = FolderWriter(out, {"format": kind, "first": first, "tracks": _digest(tracks)})
+    folder = FolderWriter(out, {"format": kind})
+    folder.items.clear()  # what a killed export has left may be of other tracks
     for column, name in enumerate(file_names(tracks.query_ids)):
-        file = name + FORMATS[kind].suffix
-        if not folder.has(file):
-            folder.add(file, lambda path, column=column: atomic.write_text(path, make(tracks, column, first)))
+        write_track = functools.partial(atomic.write_text, text=PER_TRACK[kind](tracks, column, first))
+        folder.add(name + FORMATS[kind].suffix, write_track, resumable=False)
     folder.publish()
-
-
-def _digest(tracks: Tracks) -> str:
-    """Hex sha256 of everything that the exported files depend on."""
-    digest = hashlib.sha256()
-    for array in (tracks.xy, tracks.visible, np.asarray(tracks.query_ids, np.str_)):
-        digest.update(np.ascontiguousarray(array).tobytes())
-    rest: list[Any] = [tracks.frame_size, tracks.fps, tracks.meta.get("start"), tracks.meta.get("stride")]
-    digest.update(repr(rest).encode())
-    return digest.hexdigest()
 
 
 def check_replaceable(folder: Path) -> None:

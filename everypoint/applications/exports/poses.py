@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import io
 import itertools
-import json
 import os
 from typing import Any
 
@@ -19,7 +18,6 @@ from everypoint.base.artifacts.stored_tracks import Tracks, csv_cell
 from everypoint.errors import InputError, require
 
 SCORER = "everypoint"
-LARGEST_HEADER = 64_000  # bytes of an attribute in an HDF5 file
 
 
 def save_napari(path: str | os.PathLike[str], tracks: Tracks) -> None:
@@ -90,86 +88,38 @@ def save_hdf(path: str | os.PathLike[str], table: Any) -> None:
         table.to_hdf(temporary, key="df_with_missing", mode="w")
 
 
-# ------------------------------------------------------------------------------------------------------ SLEAP
-
-FRAME = [("frame_id", "u8"), ("video", "u4"), ("frame_idx", "u8"), ("instance_id_start", "u8")]
-FRAME += [("instance_id_end", "u8")]
-INSTANCE = [("instance_id", "i8"), ("instance_type", "u1"), ("frame_id", "u8"), ("skeleton", "u4"), ("track", "i4")]
-INSTANCE += [("from_predicted", "i8"), ("score", "f4"), ("point_id_start", "u8"), ("point_id_end", "u8")]
-INSTANCE += [("tracking_score", "f4")]
-POINT = [("x", "f8"), ("y", "f8"), ("visible", "?"), ("complete", "?")]
-PREDICTED = 1  # the type of an instance that no person has placed
-
-
 def save_sleap(path: str | os.PathLike[str], tracks: Tracks) -> None:
-    """Write predictions of SLEAP, an HDF5 file of its format 1.2.
+    """Write predictions of SLEAP. Occluded points have no position.
 
     Groups with equal parts are SLEAP's tracks, each with an instance of one skeleton. Otherwise each track is a node.
 
-    Raises :class:`everypoint.errors.MissingPackageError` without the package h5py, and :class:`InputError` for more
+    Raises :class:`everypoint.errors.MissingPackageError` without the package sleap-io, and :class:`InputError` for more
     tracks than a skeleton can hold.
     """
-    h5py = require("h5py", "a file for SLEAP")
+    sleap_io = require("sleap_io", "a file for SLEAP")
     full, animals, parts = _individuals(tracks)
     own = [part for _, part in tracks.body_parts]
     groups = list(dict.fromkeys(animals or (group for group, _ in tracks.body_parts)))
     if not animals and len(groups) > 1:  # their ids tell these groups apart
         own = parts = [str(name) for name in tracks.query_ids]
-    nodes = {name: number for number, name in enumerate(dict.fromkeys(parts))}
-    edges = dict.fromkeys((nodes[own[a]], nodes[own[b]]) for a, b in tracks.lines.tolist() if own[a] != own[b])
-    individuals = groups if animals or (len(groups) == 1 and groups[0]) else [SCORER]
-    header = json.dumps(_skeleton(list(nodes), list(edges)))
-    if len(header) > LARGEST_HEADER:
-        raise InputError(f"SLEAP cannot store {len(tracks.query_ids)} tracks", cure="choose about a thousand at most")
-    video = f"{tracks.meta.get('video', 'video')}.mp4"  # SLEAP looks beside the file, and asks if it has another name
-    texts = {
-        "videos_json": [json.dumps({"filename": video, "backend": {"filename": video}})],
-        "tracks_json": [json.dumps([0, name]) for name in individuals],
-        "suggestions_json": [],
-    }
-    with atomic.atomic_path(path) as temporary, h5py.File(temporary, "w") as file:
-        metadata = file.create_group("metadata")
-        metadata.attrs["format_id"] = 1.2
-        metadata.attrs["json"] = np.bytes_(header)
-        for name, values in texts.items():
-            file.create_dataset(name, data=np.array(values, object), dtype=h5py.special_dtype(vlen=bytes))
-        for name, rows in _sleap_tables(full, len(individuals)).items():
-            file.create_dataset(name, data=rows)
-
-
-def _skeleton(names: list[str], edges: list[tuple[int, int]]) -> dict[str, Any]:
-    """SLEAP's description of a skeleton. The first edge names its type, a bone, and the others refer to that."""
-    graph = {"name": SCORER, "num_edges_inserted": len(edges)}
-    bone = {"py/reduce": [{"py/type": "sleap.skeleton.EdgeType"}, {"py/tuple": [1]}]}
-    links = [
-        {"edge_insert_idx": k, "key": 0, "source": a, "target": b, "type": {"py/id": 1} if k else bone}
-        for k, (a, b) in enumerate(edges)
-    ]
-    skeleton = {"directed": True, "graph": graph, "links": links, "multigraph": True}
-    return {
-        "version": "2.0.0",
-        "skeletons": [skeleton | {"nodes": [{"id": number} for number in range(len(names))]}],
-        "nodes": [{"name": name, "weight": 1.0} for name in names],
-        **{name: [] for name in ("videos", "tracks", "suggestions")},
-        "negative_anchors": {},
-        "provenance": {},
-    }
-
-
-def _sleap_tables(tracks: Tracks, individuals: int) -> dict[str, np.ndarray]:
-    """One instance per frame and individual, whose tracks follow each other; hidden points have no position."""
-    count, points = tracks.visible.shape
-    number, each, nodes = np.arange(count), np.arange(count * individuals), points // individuals
-    frames, instances = np.zeros(count, FRAME), np.zeros(len(each), INSTANCE)
-    frames["frame_id"], frames["frame_idx"] = number, tracks.source_frames
-    frames["instance_id_start"], frames["instance_id_end"] = individuals * number, individuals * (number + 1)
-    instances["instance_id"], (instances["frame_id"], instances["track"]) = each, np.divmod(each, individuals)
-    instances["instance_type"], instances["from_predicted"] = PREDICTED, -1
-    instances["point_id_start"], instances["point_id_end"] = nodes * each, nodes * (each + 1)
-    scores = np.where(tracks.seen, tracks.confidence, 0)
-    instances["score"] = scores.reshape(len(each), nodes).mean(axis=1)
-    found = np.zeros(count * points, [*POINT, ("score", "f8")])
-    xy = np.where(tracks.seen[..., None], geometry.raster_to_index(tracks.xy), np.nan)
-    found["x"], found["y"] = xy.reshape(-1, 2).T
-    found["visible"], found["score"] = tracks.seen.ravel(), scores.ravel()
-    return {"frames": frames, "instances": instances, "points": np.zeros(0, POINT), "pred_points": found}
+    edges = dict.fromkeys((own[a], own[b]) for a, b in tracks.lines.tolist() if own[a] != own[b])
+    skeleton = sleap_io.Skeleton(list(dict.fromkeys(parts)), list(edges), name=SCORER)
+    individuals = list(map(sleap_io.Track, groups if animals or (len(groups) == 1 and groups[0]) else [SCORER]))
+    # SLEAP looks for the video beside the file, and asks if it has another name.
+    video = sleap_io.Video(f"{tracks.meta.get('video', 'video')}.mp4", open_backend=False)
+    shape = len(full.xy), len(individuals), -1
+    xy = np.where(full.seen[..., None], geometry.raster_to_index(full.xy), np.nan).reshape(*shape, 2)
+    scores = np.where(full.seen, full.confidence, 0).reshape(shape)
+    frames = []
+    for t, number in enumerate(tracks.source_frames.tolist()):
+        instances = [
+            sleap_io.PredictedInstance.from_numpy(xy[t, k], skeleton, scores[t, k], scores[t, k].mean(), individual)
+            for k, individual in enumerate(individuals)
+        ]
+        frames.append(sleap_io.LabeledFrame(video, number, instances))
+    try:
+        with atomic.atomic_path(path) as temporary:
+            sleap_io.save_slp(sleap_io.Labels(frames), str(temporary), verbose=False)
+    except ValueError as error:  # the skeleton must fit into an attribute of 64 kB
+        what = f"SLEAP cannot store {len(tracks.query_ids)} tracks"
+        raise InputError(what, cure="choose about a thousand at most") from error
