@@ -17,14 +17,10 @@ from everypoint.applications.segmentation.numbering import numbers_of
 from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.marks.mark import Mark, are_dense
-from everypoint.data.marks.reading import read_marks
-from everypoint.data.marks.saving import write_marks
 from everypoint.data.marks.shapes import mask_of
 from everypoint.data.points.query_rows import outside_frame
 from everypoint.data.video.paths import shown
 from everypoint.errors import InputError, some
-
-__all__ = ["Mark", "Marked", "Prompt", "digest", "nothing_found", "objects_of", "read_marks", "write_marks"]
 
 MOST_OBJECTS = 254  # each is segmented by itself, and has an index in DAVIS's palette
 NO_POINTS = np.zeros((0, 3))

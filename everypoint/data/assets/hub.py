@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import functools
 import logging
 import os
@@ -54,7 +53,7 @@ def download_from_hub(file: HubFile, target: Path, label: str, *, shared: bool) 
         raise AssetError(f"{url} cannot be downloaded", "HF_HUB_OFFLINE is set")
     if not partial_file(url, target.parent).exists():
         try:
-            tag = _tag(url)
+            _check_reachable(url)
             with tempfile.TemporaryDirectory(prefix=PRIVATE, dir=target.parent) as private:
                 path = hub.hf_hub_download(
                     file.repository,
@@ -64,7 +63,6 @@ def download_from_hub(file: HubFile, target: Path, label: str, *, shared: bool) 
                     force_download=in_hub_cache(file) is not None,  # damaged, or the caller would have taken it
                 )
                 link_or_copy(Path(path), target)
-                _sweep(Path(path).parents[2 + file.name.count("/")] / "blobs", tag)
             return
         except HfHubHTTPError as error:
             if (code := error.response.status_code) in (401, 403):
@@ -79,24 +77,16 @@ def download_from_hub(file: HubFile, target: Path, label: str, *, shared: bool) 
     download_url(url, target, label, build_hf_headers().get("authorization", ""))
 
 
-def _tag(url: str) -> str | None:
-    """The ETag of a file. Fails at once without a network, where a download would try for half a minute."""
+def _check_reachable(url: str) -> None:
+    """Fail at once without a network, where a download would try for half a minute."""
     import huggingface_hub as hub
     from huggingface_hub.errors import HfHubHTTPError
 
     request = functools.partial(hub.get_hf_file_metadata, url, timeout=hub.constants.HF_HUB_ETAG_TIMEOUT)
     try:
-        return request().etag
+        request()
     except HfHubHTTPError:  # the hub has answered, and its client knows which answers are worth a wait
-        return request(retry_on_errors=True).etag
-
-
-def _sweep(blobs: Path, tag: str | None) -> None:
-    """Remove what killed downloads of a file that is now complete left in the hub's cache. Nothing resumes them."""
-    for left in blobs.glob("*.incomplete"):
-        if left.name.startswith(f"{tag}."):
-            with contextlib.suppress(OSError):
-                left.unlink()
+        request(retry_on_errors=True)
 
 
 def link_or_copy(source: Path, target: Path) -> None:

@@ -10,19 +10,16 @@ import functools
 import os
 import re
 from pathlib import Path, PurePosixPath
-from typing import Annotated, Any, Literal, NamedTuple
+from typing import Annotated, Literal, NamedTuple
 from urllib.parse import urlsplit
 
 import yaml
 from pydantic import (
     BaseModel,
     ConfigDict,
-    Discriminator,
     Field,
     PositiveInt,
-    Tag,
     ValidationError,
-    field_validator,
     model_validator,
 )
 
@@ -80,16 +77,7 @@ class PackageSource(_Entry):
         return f"{self.member} of the wheel {self.package} {self.version}"
 
 
-def _source_kind(value: Any) -> str:
-    """Which kind of source an entry is, so that errors name the keys of that kind."""
-    keys = value if isinstance(value, dict) else getattr(value, "__dict__", ())
-    return next((kind for kind in ("package", "asset") if kind in keys), "url")
-
-
-Source = Annotated[
-    Annotated[UrlSource, Tag("url")] | Annotated[PackageSource, Tag("package")] | Annotated[AssetSource, Tag("asset")],
-    Discriminator(_source_kind),
-]
+Source = UrlSource | PackageSource | AssetSource
 
 
 class Asset(_Entry):
@@ -109,7 +97,7 @@ class Asset(_Entry):
     sha256_prefix: Annotated[str, Field(pattern=r"^[0-9a-f]{8,63}$")] | None = None
     bytes: PositiveInt | None = None
     licence: Annotated[str, Field(min_length=1)]
-    licence_url: str | None = None
+    licence_url: Annotated[str, Field(pattern=r"^https://")] | None = None
     note: str | None = None
     fits: str
     needs_acceptance: bool = False
@@ -123,13 +111,6 @@ class Asset(_Entry):
             where = first.get("member") or urlsplit(first.get("url", "")).path
             return {**values, "file": PurePosixPath(where).name} if where else values
         return values
-
-    @field_validator("licence_url")
-    @classmethod
-    def _web_address(cls, value: str | None) -> str | None:
-        if value is not None and not value.startswith("https://"):
-            raise ValueError("licence_url must begin with https://")
-        return value
 
     @model_validator(mode="after")
     def _safe(self) -> Asset:
@@ -195,9 +176,8 @@ def load_registry(path: Path) -> dict[str, Asset]:
         try:
             assets[str(name)] = Asset(**{**entry, "name": name})
         except ValidationError as error:
-            first = error.errors()[0]
-            where = ".".join(str(part) for part in first["loc"])
-            raise ConfigError(f"asset {name} in {path}", f"{where}: {first['msg']}".lstrip(": ")) from error
+            why = "; ".join(f"{'.'.join(map(str, of['loc']))}: {of['msg']}".lstrip(": ") for of in error.errors())
+            raise ConfigError(f"asset {name} in {path}", why) from error
     return assets
 
 

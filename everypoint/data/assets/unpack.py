@@ -6,8 +6,8 @@ small for the sizes that it declares.
 
 from __future__ import annotations
 
+import functools
 import logging
-import os
 import re
 import shutil
 import stat
@@ -16,8 +16,8 @@ import zlib
 from collections.abc import Callable
 from pathlib import Path, PurePosixPath
 
-from everypoint.base.artifacts.atomic import write_json, write_with
-from everypoint.base.artifacts.folder import MANIFEST, check_folder, fingerprint_of, sha256_of
+from everypoint.base.artifacts.atomic import write_with
+from everypoint.base.artifacts.folder import FolderWriter, check_folder
 from everypoint.errors import ArtifactError, AssetError, ResourceError
 
 log = logging.getLogger(__name__)
@@ -76,27 +76,20 @@ def unpack(archive: Path, folder: Path, layout: Layout) -> list[Path]:
         AssetError: the archive is damaged or unsafe, or contains no usable file.
         ResourceError: the disk is too small.
     """
-    work = folder.with_name(f".{folder.name}.unpacking")
-    shutil.rmtree(work, ignore_errors=True)  # left by a killed process
     try:
         with zipfile.ZipFile(archive) as opened:
             members = _select(archive, opened, layout)
             _check_space(archive, sum(info.file_size for info in members.values()), folder.parent)
             log.info("unpacking %d files of %s", len(members), archive.name)
-            items = {}
+            writer = FolderWriter(folder, sorted(members))
             for name, info in members.items():
                 with opened.open(info) as inside:
-                    write_with(work / name, lambda file, inside=inside: shutil.copyfileobj(inside, file, 1 << 20))
-                items[name] = {"bytes": info.file_size, "sha256": sha256_of(work / name)}
-        write_json(work / MANIFEST, {"fingerprint": fingerprint_of(items), "count": len(items), "items": items})
-        if folder.exists():
-            shutil.rmtree(folder)
-        os.replace(work, folder)
+                    copy = functools.partial(write_with, write=functools.partial(shutil.copyfileobj, inside))
+                    writer.add(name, copy, resumable=False)
     except (zipfile.BadZipFile, zlib.error, EOFError, NotImplementedError, RuntimeError) as error:
         raise AssetError(f"{archive} is not a valid zip file", str(error), "delete it and fetch it again") from error
-    finally:
-        shutil.rmtree(work, ignore_errors=True)
-    return [folder / name for name in sorted(items)]
+    writer.publish()
+    return [folder / name for name in sorted(members)]
 
 
 def _select(archive: Path, opened: zipfile.ZipFile, layout: Layout) -> dict[str, zipfile.ZipInfo]:

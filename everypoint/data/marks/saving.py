@@ -44,14 +44,6 @@ def marks_file(entry: Entry) -> Path:
     return table if table.exists() else entry.objects
 
 
-def write_marks(path: Path, marks: Sequence[Mark]) -> None:
-    """Replace the file; without marks, delete it."""
-    if marks:
-        atomic.write_bytes(path, _written(Table.empty(COLUMNS), [_Row(mark) for mark in marks]))
-    else:
-        path.unlink(missing_ok=True)
-
-
 def update_marks(
     path: Path, before: Sequence[Mark], after: Sequence[Mark], meta: VideoMeta = NO_VIDEO, entry: Entry | None = None
 ) -> Path:

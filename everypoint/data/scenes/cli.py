@@ -5,13 +5,9 @@ from __future__ import annotations
 import argparse
 import re
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from everypoint.base.host import system
-from everypoint.errors import ArtifactError, InputError, some
-
-if TYPE_CHECKING:
-    import numpy as np
+from everypoint.errors import InputError, some
 
 SIDES = 16, 4096  # least and largest side of frames, in pixels
 NAMES = (
@@ -31,7 +27,7 @@ def register(subparsers: argparse._SubParsersAction) -> None:
         "render-scene",
         help="render a scene with exact ground truth",
         description="Write OUT/NAME/00000.png, ... and OUT/NAME.annotations.npz (points, occluded). "
-        "Equal arguments give equal files. Existing files with the same content are not touched.",
+        "Equal arguments give equal files.",
     )
     parser.add_argument("name", metavar="NAME", help=f"one of {', '.join(NAMES)}")
     parser.add_argument("out", type=Path, metavar="OUT", help="folder to write to, for example videos/")
@@ -46,7 +42,7 @@ def _register_data_sets(subparsers: argparse._SubParsersAction) -> None:
     odyssey = subparsers.add_parser(
         "render-odyssey",
         help="render a small data set in the format of PointOdyssey",
-        description="Write OUT/{train,val,test}/SEQUENCE/ with pictures, depth, masks, normals, anno.npz and info.npz. "
+        description="Write OUT/{train,val,test}/SEQUENCE/ with pictures, masks and anno.npz. "
         "Equal arguments give equal files.",
     )
     odyssey.add_argument("out", type=Path, metavar="OUT", help="folder to write to")
@@ -103,6 +99,7 @@ def run(arguments: argparse.Namespace) -> None:
     """Render and write a scene. Raises :class:`everypoint.errors.EverypointError` for invalid arguments."""
     import numpy as np
 
+    from everypoint.base.artifacts import atomic
     from everypoint.data.scenes.presets import preset
     from everypoint.data.scenes.render import encoded, render
     from everypoint.data.scenes.truth import annotations
@@ -112,11 +109,12 @@ def run(arguments: argparse.Namespace) -> None:
     points, occluded = annotations(scene, _at_least(arguments.points, 1, "--points"), arguments.seed)
     files = {arguments.out / name / f"{t:05d}.png": encoded(picture, ".png") for t, picture in enumerate(render(scene))}
     _refuse_others(arguments.out / name, {path.name for path in files})
-    changed = sum(_write(path, data) for path, data in files.items())
-    changed += _write_npz(
+    for path, data in files.items():
+        atomic.write_bytes(path, data)
+    atomic.save_npz(
         arguments.out / f"{name}.annotations.npz", points=points, occluded=occluded, rendered=np.array(True)
     )
-    print(f"{arguments.out / name}: {scene.frames} frames, {len(points)} annotated points, {changed} files written")
+    print(f"{arguments.out / name}: {scene.frames} frames, {len(points)} annotated points")
 
 
 def _refuse_others(folder: Path, ours: set[str]) -> None:
@@ -126,32 +124,6 @@ def _refuse_others(folder: Path, ours: set[str]) -> None:
     if others:
         cure = "delete the folder or choose another one"
         raise InputError(f"{folder} already contains other files", some(others), cure)
-
-
-def _write(path: Path, data: bytes) -> bool:
-    """Write a file unless it already has this content; returns whether it was written."""
-    from everypoint.base.artifacts.atomic import write_bytes
-
-    if path.is_file() and path.read_bytes() == data:
-        return False
-    write_bytes(path, data)
-    return True
-
-
-def _write_npz(path: Path, **arrays: np.ndarray) -> bool:
-    """Like :func:`_write`, for arrays."""
-    import numpy as np
-
-    from everypoint.base.artifacts.atomic import load_npz, save_npz
-
-    try:
-        existing = load_npz(path)
-    except ArtifactError:  # missing or damaged
-        existing = {}
-    if existing.keys() == arrays.keys() and all(np.array_equal(existing[name], arrays[name]) for name in arrays):
-        return False
-    save_npz(path, **arrays)
-    return True
 
 
 def frame_size(text: str, least: int = 1, most: int = 10**9) -> tuple[int, int]:

@@ -1,8 +1,7 @@
-"""Render a small data set in the format of PointOdyssey, with exact tracks, depth, masks, normals and cameras.
+"""Render a small data set in the format of PointOdyssey, with the files that training and evaluation read.
 
-``ROOT/{train,val,test}/SEQ/`` contains ``rgbs/rgb_%05d.jpg``, ``depths/depth_%05d.png`` (uint16, 65535 = 1000 m),
-``masks/mask_%05d.png`` (one grey value per object), ``normals/normal_%05d.jpg``, ``anno.npz`` and ``info.npz``.
-Positions in ``anno.npz`` are index coordinates in pixels, as PointOdyssey's readers expect them.
+``ROOT/{train,val,test}/SEQ/`` contains ``rgbs/rgb_%05d.jpg``, ``masks/mask_%05d.png`` (one grey value per object) and
+``anno.npz``, whose positions are index coordinates in pixels, as PointOdyssey's readers expect them.
 """
 
 from __future__ import annotations
@@ -16,11 +15,10 @@ from everypoint.base.artifacts import atomic
 from everypoint.data.scenes.presets import PRESETS, preset
 from everypoint.data.scenes.render import encoded, render
 from everypoint.data.scenes.scene import Scene, surface_at
-from everypoint.data.scenes.truth import ground_truth, pixel_centres, sample_points, surface_points
+from everypoint.data.scenes.truth import ground_truth, pixel_centres, sample_points
 from everypoint.errors import InputError
 from everypoint.geometry import raster_to_index
 
-FAR = 1000.0  # largest depth that can be stored, in metres
 SPLITS = ("train", "val", "test")
 
 
@@ -83,78 +81,22 @@ def write_sequence(folder: Path, scene: Scene, points: int, seed: int, layout: s
     greys = np.array([1 + round(254 * (objects.index(layer.name) + 1) / len(objects)) for layer in scene.layers])
     greys = np.minimum(greys, 255)
     for t, picture in enumerate(render(scene)):
-        layer, _, nearness = surface_at(scene, t, pixel_centres(scene))
-        depth = np.divide(1.0, nearness, out=np.zeros_like(nearness), where=nearness > 0)  # 0 where there is no layer
-        layer, depth = layer.reshape(scene.size), depth.reshape(scene.size)
-        images = {
-            f"rgbs/rgb_{t:05d}.jpg": picture,
-            f"depths/depth_{t:05d}.png": np.rint(np.clip(depth / FAR, 0, 1) * 65535).astype(np.uint16),
-            f"masks/mask_{t:05d}.png": np.where(layer < 0, 0, greys[layer]).astype(np.uint8),
-            f"normals/normal_{t:05d}.jpg": _normals(scene, t)[layer],
-        }
-        for name, image in images.items():
-            atomic.write_bytes(folder / name, encoded(image, Path(name).suffix))
-    arrays = annotations(scene, points, seed, layout)
-    atomic.save_npz(folder / "info.npz", **{name: np.array(array.shape) for name, array in arrays.items()})
-    atomic.save_npz(folder / "anno.npz", **arrays)
+        layer = surface_at(scene, t, pixel_centres(scene))[0].reshape(scene.size)
+        mask = np.where(layer < 0, 0, greys[layer]).astype(np.uint8)
+        atomic.write_bytes(folder / f"rgbs/rgb_{t:05d}.jpg", encoded(picture, ".jpg"))
+        atomic.write_bytes(folder / f"masks/mask_{t:05d}.png", encoded(mask, ".png"))
+    atomic.save_npz(folder / "anno.npz", **annotations(scene, points, seed, layout))
 
 
 def annotations(scene: Scene, points: int, seed: int, layout: str = "v1.2") -> dict[str, np.ndarray]:
     """The arrays of ``anno.npz``.
 
-    ``trajs_2d`` float32 [T, N, 2] are index pixels, nan behind the camera, and ``trajs_3d`` float32 [T, N, 3] are world
-    coordinates. ``intrinsics`` K float32 [T, 3, 3] and ``extrinsics`` (R, t) float32 [T, 4, 4] map world coordinates X
-    to the image: K (R X + t) / z is ``trajs_2d``. Visibility is ``visibs`` and ``valids`` bool [T, N], or
-    ``visibilities``.
+    ``trajs_2d`` float32 [T, N, 2] are index pixels, nan behind the camera. Visibility is ``visibs`` and ``valids`` bool
+    [T, N], or ``visibilities``.
     """
-    queries = sample_points(scene, points, seed)
-    tracks, visible = ground_truth(scene, queries)
+    tracks, visible = ground_truth(scene, sample_points(scene, points, seed))
     valid = np.isfinite(tracks).all(axis=-1)
-    world, intrinsics, extrinsics = _world(scene, queries), *_cameras(scene)
-    arrays = {
-        "trajs_2d": raster_to_index(tracks).astype(np.float32),
-        "trajs_3d": world.astype(np.float32),
-        "intrinsics": intrinsics.astype(np.float32),
-        "extrinsics": extrinsics.astype(np.float32),
-    }
+    arrays = {"trajs_2d": raster_to_index(tracks).astype(np.float32)}
     if layout == "v1.0":
         return arrays | {"visibilities": np.where(valid, visible.astype(np.uint8), np.uint8(2))}
     return arrays | {"visibs": visible & valid, "valids": valid}
-
-
-def _normals(scene: Scene, t: int) -> np.ndarray:
-    """The normal of every layer as a colour uint8 [L, 3], in camera axes and pointing towards the camera."""
-    _, axes = scene.camera.pose.at(scene.progress(t))
-    normals = np.empty((len(scene.layers), 3))
-    for index, layer in enumerate(scene.layers):
-        _, basis = layer.pose.at(scene.progress(t))
-        normal = axes.T @ np.cross(*(basis @ layer.place)[:, :2].T)
-        normals[index] = normal / np.linalg.norm(normal) * (-1 if normal[2] > 0 else 1)
-    return np.rint((normals + 1) * 127.5).astype(np.uint8)
-
-
-def _world(scene: Scene, queries: np.ndarray) -> np.ndarray:
-    """World positions float64 [T, N, 3] of the surface points visible at the queries."""
-    layer, uv = surface_points(scene, queries)
-    world = np.empty((scene.frames, len(queries), 3))
-    for t in range(scene.frames):
-        for index in np.unique(layer):
-            of_layer = layer == index
-            origin, basis = scene.layers[index].pose.at(scene.progress(t))
-            place = scene.layers[index].place
-            world[t, of_layer] = origin + (uv[of_layer] @ place[:, :2].T + place[:, 2]) @ basis.T
-    return world
-
-
-def _cameras(scene: Scene) -> tuple[np.ndarray, np.ndarray]:
-    """Intrinsics [T, 3, 3] for index pixels and extrinsics [T, 4, 4] (camera from world), float64."""
-    height, width = scene.size
-    focal = scene.camera.focal * height
-    centre = raster_to_index(np.array([width, height]) / 2)
-    intrinsics = np.array([[focal, 0, centre[0]], [0, focal, centre[1]], [0, 0, 1]])
-    extrinsics = np.tile(np.eye(4), (scene.frames, 1, 1))
-    for t in range(scene.frames):
-        eye, axes = scene.camera.pose.at(scene.progress(t))
-        extrinsics[t, :3, :3] = axes.T
-        extrinsics[t, :3, 3] = -axes.T @ eye
-    return np.tile(intrinsics, (scene.frames, 1, 1)), extrinsics

@@ -22,8 +22,9 @@ if TYPE_CHECKING:
     from everypoint.applications.propagate.annotations import Annotations
     from everypoint.applications.propagate.result import Propagated
     from everypoint.applications.segmentation.objects import Objects
-    from everypoint.applications.segmentation.prompts import Mark, Marked
+    from everypoint.applications.segmentation.prompts import Marked
     from everypoint.applications.segmentation.sam2 import Sam2
+    from everypoint.data.marks.mark import Mark
 
 SEGMENTED = 10  # objects up to which the method auto uses SAM 2, which takes its time for each
 THUMBNAIL = (32, 32)

@@ -42,7 +42,7 @@ def read(source: MarkSource, data: Any) -> list[Detection]:
     if normalised := _are_normalised(annotations):
         log.warning("%s: boxes are read as left, top, width and height in shares of the frame", source.name)
     if angles := [key for key in ANGLES if any(one.get(key) and not one.get("segmentation") for one in annotations)]:
-        log.warning("%s: the key %s is ignored; write a rotated box as a polygon", source.name, angles[0])
+        raise _rotated_boxes(source, f"its boxes have the key {angles[0]}")
     found = []
     for one in annotations:
         image = images[one["image_id"]]
@@ -110,9 +110,13 @@ def _two_corners(source: MarkSource, annotation: dict[str, Any]) -> np.ndarray:
     """The upper left and the lower right corner [2, 2] of an annotation's box."""
     numbers = np.array(annotation["bbox"], float)
     if numbers.size == 5:
-        why = "its boxes have a fifth number, and programs disagree about the angle and the centre of a rotation"
-        raise InputError(f"{source.name} cannot be used", why, "write a rotated box as a polygon")
+        raise _rotated_boxes(source, "its boxes have a fifth number")
     return numbers.reshape(2, 2) if annotation.get("bbox_mode") == TWO_CORNERS else numbers.reshape(2, 2).cumsum(0)
+
+
+def _rotated_boxes(source: MarkSource, sign: str) -> InputError:
+    why = f"{sign}, and programs disagree about the angle and the centre of a rotation"
+    return InputError(f"{source.name} cannot be used", why, "write a rotated box as a polygon")
 
 
 def _rotated(points: np.ndarray, degrees: float) -> np.ndarray:

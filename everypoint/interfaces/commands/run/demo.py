@@ -45,7 +45,8 @@ def prepare_demo(folder: Path, *, full: bool = True) -> None:
     for name, content in files.items():
         if not (folder / name).exists():
             atomic.write_bytes(folder / name, content())
-    scenes.run(argparse.Namespace(name="occluder", out=folder, size="192x256", frames=10, seed=0, points=256))
+    if not (folder / "occluder.annotations.npz").exists():
+        scenes.run(argparse.Namespace(name="occluder", out=folder, size="192x256", frames=10, seed=0, points=256))
 
 
 def draw_first_tracks(folder: Path, config: Path, output: Path) -> None:

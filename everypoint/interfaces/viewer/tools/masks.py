@@ -14,9 +14,10 @@ import numpy as np
 from everypoint.applications.exports.layers import TINTS, tinted
 from everypoint.applications.segmentation.follow import Follower, Ways, reusable
 from everypoint.applications.segmentation.objects import Objects
-from everypoint.applications.segmentation.prompts import Mark, Marked
+from everypoint.applications.segmentation.prompts import Marked
 from everypoint.applications.segmentation.segment import each_mask
 from everypoint.applications.segmentation.stored import file_of, kept_masks, save_masks
+from everypoint.data.marks.mark import Mark
 from everypoint.errors import InputError
 from everypoint.interfaces.viewer import tasks
 from everypoint.interfaces.viewer.kept import Kept

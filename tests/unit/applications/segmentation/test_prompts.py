@@ -3,7 +3,10 @@
 import numpy as np
 import pytest
 
-from everypoint.applications.segmentation.prompts import Mark, objects_of, read_marks, write_marks
+from everypoint.applications.segmentation.prompts import objects_of
+from everypoint.data.marks.mark import Mark
+from everypoint.data.marks.reading import read_marks
+from everypoint.data.marks.saving import update_marks
 from everypoint.errors import InputError
 from tests.unit.applications.segmentation.made import meta_of
 
@@ -28,10 +31,10 @@ def test_a_spreadsheet_gives_the_same_marks(data, tmp_path):
 
 def test_marks_are_read_as_they_were_written(tmp_path):
     marks = [*MARKS, Mark("=1+1", 12_345_678, 1.25, 2, answer=3), Mark("2", 7, ends=True)]
-    write_marks(path := tmp_path / "a.csv", marks)
+    path = update_marks(tmp_path / "a.csv", [], marks)
     assert read_marks(path) == marks
     assert "\n=" not in path.read_text("utf-8")
-    write_marks(path, [])
+    update_marks(path, marks, [])
     assert not path.exists()
 
 

@@ -55,15 +55,3 @@ def test_the_next_download_removes_what_a_killed_one_left(clock, cache):
     left.write_bytes(DATA)
     fetch_asset(ON_HUB)
     assert list(cache.rglob(".hub-*")) == []
-
-
-def test_also_in_the_hubs_cache_but_only_of_this_file(clock, tmp_path, monkeypatch):
-    monkeypatch.setattr(
-        "everypoint.data.assets.fetch.named_folder", lambda folder: None
-    )  # so the hub's cache is shared
-    blobs = tmp_path / "hub" / "models--lab--net" / "blobs"
-    blobs.mkdir(parents=True)
-    for name in (sha256(DATA), "other"):
-        (blobs / f"{name}.0a1b2c3d.incomplete").write_bytes(DATA[:9])
-    fetch_asset(ON_HUB, tmp_path / "ours")
-    assert [path.name for path in blobs.glob("*.incomplete")] == ["other.0a1b2c3d.incomplete"]

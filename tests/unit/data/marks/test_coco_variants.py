@@ -80,9 +80,9 @@ def test_a_rotated_box_is_turned_in_its_image_and_then_scaled(degrees, polygon, 
     assert mark.box == pytest.approx((120 - across, 50 - down, 120 + across, 50 + down), abs=1e-3)
 
 
-def test_other_conventions_for_angles_are_named(read, caplog):
-    read(coco(BOX | {"angle": 0.5}), "a.json")
-    assert "angle is ignored" in caplog.text
+def test_other_conventions_for_angles_are_refused(read):
+    with pytest.raises(InputError, match="the key angle"):
+        read(coco(BOX | {"angle": 0.5}), "a.json")
     with pytest.raises(InputError, match="fifth number"):
         read(coco({"bbox": [20, 10, 40, 30, 0.5]}), "a.json")
 

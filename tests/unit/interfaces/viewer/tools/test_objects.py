@@ -11,8 +11,9 @@ from PIL import Image
 from playwright.sync_api import expect
 
 from everypoint.applications.segmentation.files import FORMATS
-from everypoint.applications.segmentation.prompts import Mark, read_marks
 from everypoint.config.sections import FramesOptions
+from everypoint.data.marks.mark import Mark
+from everypoint.data.marks.reading import read_marks
 from everypoint.interfaces.viewer import tasks, videos
 from everypoint.interfaces.viewer.tools import masks, objects
 from tests.browser import reload, until
