@@ -105,13 +105,11 @@ def _listed_entries(config: Config, cache: Path | None) -> list[Entry]:
     recorded = sources_of(Path(os.path.expanduser(config.results)))
     known = {name: source.path for name, source in recorded.items()}
     clips = select(config, known)
-    videos = Videos(
-        with_ranges(config, [clip.entry for clip in clips]), {of.entry.name: of.entry for of in clips}, cache
-    )
+    videos = Videos(with_ranges(config, clips), {clip.name: clip for clip in clips}, cache)
     tracked = {name: KnownSource(source.path, source.content) for name, source in recorded.items()}
-    moved = moved_sources(tracked, clips, lambda clip: [videos.source_content(clip.entry.name)])
+    moved = moved_sources(tracked, clips, lambda clip: [videos.source_content(clip.name)])
     moved = {name: path for name, path in moved.items() if Path(path).name == Path(known[name]).name}
-    return [clip.entry for clip in (select(config, known | moved) if moved else clips)]
+    return select(config, known | moved) if moved else clips
 
 
 def _parent(videos: Videos, name: str) -> str | None:

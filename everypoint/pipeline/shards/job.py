@@ -17,7 +17,7 @@ from everypoint.base.host import progress
 from everypoint.errors import ResourceError, some
 from everypoint.pipeline.dataset.clip_tables import Row, listed_columns
 from everypoint.pipeline.dataset.layout import DONE, FAILED, UNFINISHED, Layout
-from everypoint.pipeline.plan.lists.selection import source_text
+from everypoint.pipeline.plan.lists.naming import source_text
 from everypoint.pipeline.plan.shards.orders import Order
 from everypoint.pipeline.plan.shards.stored import last_try
 from everypoint.pipeline.plan.shards.tasks import Task, has_key, source_bytes

@@ -9,7 +9,8 @@ from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
-from everypoint.pipeline.plan.lists.selection import Chosen, source_text
+from everypoint.data.video.sources.discover import Entry
+from everypoint.pipeline.plan.lists.naming import source_text
 
 
 class KnownSource(NamedTuple):
@@ -22,8 +23,8 @@ class KnownSource(NamedTuple):
 
 def moved_sources(
     known: Mapping[str, KnownSource],
-    clips: Iterable[Chosen],
-    contents_of: Callable[[Chosen], Iterable[str]],
+    clips: Iterable[Entry],
+    contents_of: Callable[[Entry], Iterable[str]],
     size_of: Callable[[Path], int | None] = lambda _: None,
 ) -> dict[str, str]:
     """The present paths of the known clips whose sources are elsewhere now, by name.
@@ -31,7 +32,7 @@ def moved_sources(
     A source is recognised by its content. If the former file still exists, the new one must also have its name.
     Once a folder is known to have moved, its other files are matched by path and size, without reading them.
     """
-    present = {source_text(clip.entry.path): clip for clip in clips}
+    present = {source_text(clip.path): clip for clip in clips}
     gone = {source.path: source.size for source in known.values() if source.path not in present}
     by_content = collections.defaultdict(list)
     for source in known.values():
@@ -41,7 +42,7 @@ def moved_sources(
     moved: dict[str, str] = {}
     old_folder = new_folder = ""  # of the last move
     for path, clip in present.items():
-        if not gone or path in former_paths or (size := size_of(clip.entry.path)) not in sizes:
+        if not gone or path in former_paths or (size := size_of(clip.path)) not in sizes:
             continue
         old = old_folder + path.removeprefix(new_folder)
         if old not in gone or gone[old] != size:

@@ -12,7 +12,7 @@ import logging
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 from everypoint.config.load import parse_config
 from everypoint.config.sources import ListOptions
@@ -34,25 +34,19 @@ from everypoint.errors import InputError, shown, some
 from everypoint.pipeline.plan.lists.clip_lists import Row, is_list, read_list
 from everypoint.pipeline.plan.lists.episode_rows import ClipIndex, merged
 from everypoint.pipeline.plan.lists.joined_rows import with_recordings
-from everypoint.pipeline.plan.lists.naming import Candidate, names_of
-from everypoint.pipeline.plan.lists.naming import source_text as source_text
+from everypoint.pipeline.plan.lists.naming import Candidate, names_of, source_text
 
 logger = logging.getLogger(__name__)
 
 
-class Chosen(NamedTuple):
-    """A clip, whose entry has the range that its row or its container names."""
-
-    entry: Entry
-
-    def options(self, config: Config) -> VideoOptions | None:
-        """Its own options: those of ``per_video``, with its range; None if it has none."""
-        own, listing = config.per_video.get(self.entry.name), self.entry.listing
-        if not listing.is_range:
-            return own
-        own = own or VideoOptions.model_validate({})
-        used = {name: own.frames.get(name, getattr(config.frames, name)) for name in ("start", "stride", "max_frames")}
-        return own.model_copy(update={"frames": own.frames | listing.frame_options(**used)})
+def options_of(entry: Entry, config: Config) -> VideoOptions | None:
+    """A clip's own options: those of ``per_video``, with the range of its row or container; None if it has none."""
+    own = config.per_video.get(entry.name)
+    if not entry.listing.is_range:
+        return own
+    own = own or VideoOptions.model_validate({})
+    used = {name: own.frames.get(name, getattr(config.frames, name)) for name in ("start", "stride", "max_frames")}
+    return own.model_copy(update={"frames": own.frames | entry.listing.frame_options(**used)})
 
 
 def is_selection(config: Config) -> bool:
@@ -62,7 +56,7 @@ def is_selection(config: Config) -> bool:
 
 def with_ranges(config: Config, entries: Sequence[Entry]) -> Config:
     """The configuration with the ranges of these clips under ``per_video``."""
-    ranges = {entry.name: Chosen(entry).options(config) for entry in entries if entry.listing.is_range}
+    ranges = {entry.name: options_of(entry, config) for entry in entries if entry.listing.is_range}
     return config.model_copy(update={"per_video": config.per_video | ranges}) if ranges else config
 
 
@@ -84,10 +78,10 @@ def list_clips(videos: str | os.PathLike[str], **options: Any) -> list[ListedCli
     """
     lists = {name: options.pop(name) for name in ListOptions.model_fields if name in options}
     config = parse_config({"videos": os.fspath(videos), "lists": lists, "containers": options}, "list_clips")
-    return [ListedClip(clip.entry) for clip in select(config, {}, missing_ok=True)]
+    return [ListedClip(clip) for clip in select(config, {}, missing_ok=True)]
 
 
-def select(config: Config, known: Mapping[str, str], *, missing_ok: bool = False) -> list[Chosen]:
+def select(config: Config, known: Mapping[str, str], *, missing_ok: bool = False) -> list[Entry]:
     """The clips that ``videos`` names, in its order.
 
     A wrong row gives a clip that fails when it is decoded. Raises :class:`InputError` if all rows are wrong.
@@ -126,11 +120,11 @@ def select(config: Config, known: Mapping[str, str], *, missing_ok: bool = False
             candidates += _searched(row, prefix, search, known)
     candidates = list(_with_distinct_names(_without_repeats(candidates)))
     names = names_of(candidates, known, known.keys() | config.per_video.keys(), notices)
-    clips = [Chosen(entry) for entry in map(_final_entry, candidates, names)]
+    clips = list(map(_final_entry, candidates, names))
     report(notices)
-    joined = {file for clip in clips if clip.entry.further for file in clip.entry.files}
-    advise_joining(entry.path for (entry,) in clips if entry.kind == "video" and entry.path not in joined)
-    if problems := [clip.entry.listing.problem for clip in clips if clip.entry.listing.problem]:
+    joined = {file for clip in clips if clip.further for file in clip.files}
+    advise_joining(entry.path for entry in clips if entry.kind == "video" and entry.path not in joined)
+    if problems := [clip.listing.problem for clip in clips if clip.listing.problem]:
         if len(problems) == len(clips):
             raise InputError(problems[0])
         logger.warning("%d of %d clips will fail. The first: %s", len(problems), len(clips), problems[0])

@@ -17,7 +17,7 @@ from everypoint.base.artifacts.runs.key import Key
 from everypoint.base.artifacts.runs.run_options import save_run_options
 from everypoint.config.user import Config
 from everypoint.config.variants import Run, depth_folders, runs_of
-from everypoint.data.video.sources.discover import without_priors
+from everypoint.data.video.sources.discover import Entry, without_priors
 from everypoint.errors import ConfigError, InputError, some
 from everypoint.pipeline.clip.runs import parent_of
 from everypoint.pipeline.dataset.assignment import Assignment
@@ -27,7 +27,8 @@ from everypoint.pipeline.dataset.superseded import Superseded
 from everypoint.pipeline.plan import changes
 from everypoint.pipeline.plan.combinations import check_combinations
 from everypoint.pipeline.plan.lists.moves import KnownSource, moved_sources
-from everypoint.pipeline.plan.lists.selection import Chosen, select, source_text
+from everypoint.pipeline.plan.lists.naming import source_text
+from everypoint.pipeline.plan.lists.selection import select
 from everypoint.pipeline.plan.make import dataset_entries
 from everypoint.pipeline.plan.preset_jobs import recipe_of
 from everypoint.pipeline.plan.shards.comparison import Comparison, Pending, stored_rows
@@ -113,16 +114,13 @@ def _chosen_clips(
     before: Assignment,
     rows: Mapping[str, Rows],
     makers: Mapping[str, TaskMaker],
-) -> tuple[list[Chosen], dict[str, str]]:
+) -> tuple[list[Entry], dict[str, str]]:
     """The clips of a run, and their sources by name. Those with results keep their names, wherever they are now."""
 
-    def named(known: Mapping[str, str]) -> tuple[list[Chosen], dict[str, str]]:
-        if config.dataset:
-            found = list(map(Chosen, dataset_entries(config, known)))
-        else:
-            found = select(config, known, missing_ok=True)
-        clips = _without_depth(found, runs)
-        return clips, {clip.entry.name: source_text(clip.entry.path) for clip in clips}
+    def named(known: Mapping[str, str]) -> tuple[list[Entry], dict[str, str]]:
+        found = dataset_entries(config, known) if config.dataset else select(config, known, missing_ok=True)
+        clips = without_priors(found, depth_folders(runs))
+        return clips, {clip.name: source_text(clip.path) for clip in clips}
 
     known = {name: path for name, (_, path) in (before.removed | before.clips).items()}
     clips, sources = named(known)
@@ -137,14 +135,8 @@ def _chosen_clips(
     return (clips, sources) if moved.items() <= sources.items() else named(known | moved)
 
 
-def _without_depth(clips: list[Chosen], runs: Mapping[str, Run]) -> list[Chosen]:
-    """The clips that no preset reads as the depth of another one."""
-    names = {entry.name for entry in without_priors([clip.entry for clip in clips], depth_folders(runs))}
-    return [clip for clip in clips if clip.entry.name in names]
-
-
-def _runs_on(config: Config, run: Run, clip: Chosen) -> bool:
-    own = config.per_video.get(clip.entry.name)
+def _runs_on(config: Config, run: Run, clip: Entry) -> bool:
+    own = config.per_video.get(clip.name)
     return own is None or own.methods is None or run.method in own.methods
 
 

@@ -24,7 +24,7 @@ from everypoint.data.video.paths import is_image_name, names_in
 from everypoint.data.video.sources.content import content_of
 from everypoint.data.video.sources.discover import Entry
 from everypoint.pipeline.dataset.layout import FAILED, UNFINISHED
-from everypoint.pipeline.plan.lists.selection import Chosen, with_clocks
+from everypoint.pipeline.plan.lists.selection import options_of, with_clocks
 from everypoint.pipeline.stages.framework.declaration import Step, stage_named
 from everypoint.pipeline.stages.framework.job import Recipe
 from everypoint.pipeline.stages.framework.keys import Keys
@@ -136,9 +136,9 @@ class TaskMaker:
         """The stages that the tasks so far go through, each with its key."""
         return {(step.stage.name, step.key) for shared in self._shared.values() for step in shared.steps}
 
-    def task(self, clip: Chosen) -> Task:
+    def task(self, clip: Entry) -> Task:
         """The task of a clip, or that of its first shot."""
-        (entry,), own = with_clocks(self._config, [clip.entry]), clip.options(self._config)
+        (entry,), own = with_clocks(self._config, [clip]), options_of(clip, self._config)
         kinds = entry.kind, reader_of(entry), *[name for name, value in vars(entry).items() if value is None]
         corrections = FRAMES.corrections(Step(FRAMES, Video(self._config, entry.name, entry)))
         key = own and own.model_dump_json(exclude={"methods"}), kinds, corrections

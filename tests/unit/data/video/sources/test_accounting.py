@@ -152,7 +152,7 @@ def test_a_long_name_keeps_episode_and_camera_unless_it_has_results(tmp_path):
     assert [name.split("-")[1:3] for name in new] == [["demo_0", "top"], ["demo_1", "top"]]
     for name in (former, new[0]):
         atomic.write_json(tmp_path / "results/sources.json", {name: [str(path), "", str(path)]})
-        chosen = [clip.entry.name for clip in select(parse_config(keys), {name: str(path)})]
+        chosen = [clip.name for clip in select(parse_config(keys), {name: str(path)})]
         assert chosen == list(make_plan(keys, "x").videos.entries) == [name, new[1]]
 
 

@@ -158,7 +158,7 @@ def test_earlier_runs_keep_their_clips_and_names(tmp_path):
     assert [clip.name for clip in everypoint.list_clips(tmp_path / "videos")] == ["a"]
     root = containers.lerobot_v2(tmp_path / "robot", TOP[:1])
     (clip,) = select(parse_config({"videos": str(root)}), {"former": str(next(root.rglob("*.mp4")))})
-    assert (clip.entry.name, clip.entry.is_part) == ("former", False)
+    assert (clip.name, clip.is_part) == ("former", False)
 
 
 @pytest.mark.slow
@@ -197,6 +197,6 @@ def test_a_padded_episode_and_times_within_its_listed_range(tmp_path):
 
 def test_an_episode_keeps_its_name_when_its_namesake_is_removed(tmp_path):
     paths = [str(containers.aloha(tmp_path / folder, TOP[:1]) / "episode_0.hdf5") for folder in "ab"]
-    known = {clip.entry.name: str(clip.entry.path) for clip in select(parse_config({"videos": paths}), {})}
+    known = {clip.name: str(clip.path) for clip in select(parse_config({"videos": paths}), {})}
     (clip,) = select(parse_config({"videos": paths[:1]}), known)
-    assert known[clip.entry.name] == paths[0]
+    assert known[clip.name] == paths[0]

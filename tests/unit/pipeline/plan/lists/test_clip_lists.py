@@ -9,7 +9,8 @@ from everypoint import list_clips
 from everypoint.config.load import parse_config
 from everypoint.data.video.sources.listing import Listing
 from everypoint.errors import EverypointError
-from everypoint.pipeline.plan.lists.selection import select, source_text
+from everypoint.pipeline.plan.lists.naming import source_text
+from everypoint.pipeline.plan.lists.selection import select
 from everypoint.pipeline.plan.make import make_plan
 from tests.unit.data.video.clips import encode, pattern
 
@@ -26,9 +27,7 @@ def files(tmp_path, monkeypatch):
 
 def chosen(videos, known=None):
     clips = select(parse_config({"videos": videos}), known or {})
-    return [
-        (clip.entry.name, clip.entry.path.as_posix(), *clip.entry.listing[:2], clip.entry.queries) for clip in clips
-    ]
+    return [(clip.name, clip.path.as_posix(), *clip.listing[:2], clip.queries) for clip in clips]
 
 
 def listed(text, encoding="utf-8", name="list.csv"):
@@ -217,7 +216,7 @@ def recordings(text):
     for name in ("a1", "a2", "b1", "b2"):
         Path(f"{name}.mp4").write_text("x")
     Path("list.csv").write_text(text)
-    entries = [clip.entry for clip in select(parse_config({"videos": "list.csv"}), {})]
+    entries = select(parse_config({"videos": "list.csv"}), {})
     return [(entry.name, [file.stem for file in entry.files], *entry.listing[:2]) for entry in entries]
 
 
