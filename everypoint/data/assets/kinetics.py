@@ -8,22 +8,20 @@ TAP-Vid (Doersch et al. 2022).
 
 from __future__ import annotations
 
-import csv
 import itertools
 import logging
 import os
 import re
-from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
 import numpy as np
 
-from everypoint.base.artifacts.atomic import load_npz, save_npz
+from everypoint.base.artifacts.atomic import save_npz
 from everypoint.data.video.decoding.ffmpeg import probe
 from everypoint.data.video.decoding.frame_stream import FrameStream
 from everypoint.data.video.writing.encode import write_mp4
-from everypoint.errors import ArtifactError, EverypointError, InputError
+from everypoint.errors import EverypointError, InputError
 
 log = logging.getLogger(__name__)
 
@@ -104,7 +102,6 @@ def build_kinetics(
         except EverypointError as error:
             log.warning("%s", error)
             index.failed[clip.file] = str(error)
-    log.info("%s", index.summary())
     if not index.videos:
         example = (index.missing or list(index.failed))[0]
         raise InputError(
@@ -118,57 +115,36 @@ def build_kinetics(
 def read_csv(table: str | os.PathLike[str]) -> list[KineticsClip]:
     """The clips of the official table, in its order; raises :class:`InputError`, which names the invalid line."""
     rows: dict[tuple[str, int, int], list[np.ndarray]] = {}
-    for number, row in _rows(Path(table)):
-        key, triples = _parse(Path(table), number, row)
-        points = rows.setdefault(key, [])
-        if points and points[0].shape != triples.shape:
-            why = f"the clip's first row has {len(points[0])}"
-            raise InputError(f"{table}, line {number} has {len(triples)} frames", why)
-        points.append(triples)
+    try:
+        with open(table, encoding="utf-8", errors="replace") as file:
+            for number, line in enumerate(file, 1):  # noqa: B007 - the message below has the number
+                key, triples = _parse(line.strip().split(","))
+                points = rows.setdefault(key, [])
+                if points and len(triples) != len(points[0]):
+                    raise ValueError(f"it has {len(triples)} frames, but its clip's first row has {len(points[0])}")
+                points.append(triples)
+    except OSError as error:
+        raise InputError(f"the table {table} cannot be read", str(error)) from error
+    except ValueError as error:
+        raise InputError(f"{table}, line {number} is not a row of TAP-Vid-Kinetics", str(error)) from error
     if not rows:
         raise InputError(f"{table} has no rows")
     clips = {key: np.stack(points) for key, points in rows.items()}
     return [KineticsClip(*key, triples[..., :2], triples[..., 2] > 0.5) for key, triples in clips.items()]
 
 
-def _rows(table: Path) -> Iterator[tuple[int, list[str]]]:
-    """(line number, fields) of each non-empty row, without the header."""
-    try:
-        with open(table, newline="", encoding="utf-8") as file:
-            for number, row in enumerate(csv.reader(file), 1):
-                header = number == 1 and len(row) > 1 and not row[1].strip().lstrip("-").isdigit()
-                if row and not header:
-                    yield number, row
-    except (OSError, UnicodeDecodeError, csv.Error) as error:
-        raise InputError(f"the table {table} cannot be read", str(error)) from error
-
-
-def _parse(table: Path, number: int, row: list[str]) -> tuple[tuple[str, int, int], np.ndarray]:
-    """((id, start, end), triples float32 [T, 3]) of one row."""
-    what = f"{table}, line {number} is not a row of TAP-Vid-Kinetics"
-    try:
-        key = (row[0].strip(), int(row[1]), int(row[2]))
-        values = np.array([_number(text) for text in row[3:]], np.float32)
-    except (ValueError, IndexError) as error:
-        raise InputError(what, str(error)) from error
-    if not ID.match(key[0]) or min(key[1:]) < 0 or len(values) == 0 or len(values) % 3:
-        raise InputError(what, "expected id, start, end, then x, y, occluded for each frame")
-    return key, values.reshape(-1, 3)
-
-
-def _number(text: str) -> float:
-    truth = {"true": 1.0, "false": 0.0}
-    return truth[text.strip().lower()] if text.strip().lower() in truth else float(text)
-
-
-# ------------------------------------------------------------------------------------------------- one clip
+def _parse(row: list[str]) -> tuple[tuple[str, int, int], np.ndarray]:
+    """The (id, start, end) of a row and its triples float32 [T, 3]; raises ValueError for any other row."""
+    if len(row) < 6 or len(row) % 3 or not ID.match(row[0]) or not (row[1] + row[2]).isdecimal():
+        raise ValueError("expected id, start, end, then x, y, occluded for each frame")
+    return (row[0], int(row[1]), int(row[2])), np.array(row[3:], np.float32).reshape(-1, 3)
 
 
 def _build_clip(clip: KineticsClip, source: Path, output: Path) -> Path:
     """Write the video, then its annotations. If these exist, both files are complete."""
     video = output / f"{clip.name}.mp4"
     annotations = output / f"{clip.name}.annotations.npz"
-    if video.is_file() and _finished(annotations):
+    if video.is_file() and annotations.is_file():
         return video
     frames, height, width = _resample(source, video)
     if frames > clip.points.shape[1]:
@@ -176,13 +152,6 @@ def _build_clip(clip: KineticsClip, source: Path, output: Path) -> Path:
     points = clip.points[:, :frames] - np.array([0.5 / width, 0.5 / height], np.float32)
     save_npz(annotations, compressed=True, points=points.astype(np.float32), occluded=clip.occluded[:, :frames])
     return video
-
-
-def _finished(annotations: Path) -> bool:
-    try:
-        return {"points", "occluded"} <= set(load_npz(annotations))
-    except ArtifactError:
-        return False
 
 
 def _resample(source: Path, video: Path) -> tuple[int, int, int]:

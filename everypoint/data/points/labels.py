@@ -98,9 +98,6 @@ class Collected:
         self._source, self._points = source, dict[tuple[str, str], int]()
         self._values = array("d")
 
-    def __len__(self) -> int:
-        return len(self._values) // 5
-
     def point(self, individual: str, part: str) -> int:
         """The number of a point for :meth:`add`. Points keep the order in which they are first named."""
         return self._points.setdefault((label_of(individual), label_of(part)), len(self._points))

@@ -24,7 +24,7 @@ from everypoint.data.points.numbers import Numbers
 from everypoint.data.points.query_rows import cell_of, frame_of, outside_frame, rows_of
 from everypoint.data.points.reading import read_labels
 from everypoint.data.points.roles import ROLE_COLUMNS, changed_cells, roles_in
-from everypoint.data.points.table import Table, open_points
+from everypoint.data.points.table import Sheet, Table
 from everypoint.data.video.paths import bytes_of, shown
 from everypoint.data.video.sources.beside import SLEAP
 from everypoint.data.video.sources.discover import Entry
@@ -169,7 +169,7 @@ def write_tracks(
     Raises:
         InputError: the file cannot be read, or a track would be visible in no frame or outside the frame.
     """
-    _write(path, open_points(path) if path.exists() else Table.empty(COLUMNS), meta, tracks, roles or {})
+    _write(path, Sheet(path).points() if path.exists() else Table.empty(COLUMNS), meta, tracks, roles or {})
 
 
 def _write(

@@ -187,15 +187,6 @@ class Sheet:
         raise InputError(f"{self.name} has no header", f"line {best._first} lacks the column {missing}", cure)
 
 
-def open_points(path: Path) -> Table:
-    """Open a table of points and find its header: the first line that names the columns t, x and y.
-
-    Columns that are not in ``NAMES`` are kept but not looked at. Raises :class:`InputError` when there is no header, or
-    the file is too large or no text.
-    """
-    return Sheet(path).points()
-
-
 def too_large(name: str) -> InputError:
     """The error about a table beyond the limit."""
     return InputError(f"{name} is too large", f"a table may have up to {MOST_MB} MB", "delete rows or columns")

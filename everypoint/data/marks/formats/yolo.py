@@ -14,8 +14,7 @@ from pathlib import Path
 import numpy as np
 
 from everypoint.data.marks.formats.numeric import rows_in
-from everypoint.data.marks.source import Detection, MarkSource, boxed, name_in, outlined
-from everypoint.data.marks.table import MAX_NORMALISED
+from everypoint.data.marks.source import MAX_NORMALISED, Detection, MarkSource, boxed, name_in, outlined
 from everypoint.data.points.table import Sheet
 from everypoint.data.video.paths import bytes_of, shown
 from everypoint.errors import InputError

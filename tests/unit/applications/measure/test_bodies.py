@@ -10,7 +10,7 @@ from everypoint.base.artifacts.points import Role
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.points.queries_csv import Place, write_tracks
 from everypoint.data.points.roles import roles_in
-from everypoint.data.points.table import open_points
+from everypoint.data.points.table import Sheet
 from everypoint.errors import InputError
 from tests.unit.applications.measure.made import tracks_of
 from tests.unit.interfaces.viewer import made
@@ -25,18 +25,18 @@ def test_roles_as_a_spreadsheet_saves_them_and_as_we_do(tmp_path):
     file = tmp_path / "a.csv"
     rows = "0;1;2;a/nose;a;;brown\n0;1;2;a/tail;; nose ;#FF8800\n1;1;2;a/tail;a;;\n0;1;2;b/tail;b;;\n"
     file.write_text("t;x;y;ID;Individual;Line to;Color\n" + rows, "utf-16")
-    assert roles_in(open_points(file)) == ROLES
+    assert roles_in(Sheet(file).points()) == ROLES
     for path in (file, tmp_path / "new.csv"):
         write_tracks(path, META, dict.fromkeys(ROLES, (Place(3, 4, 5),)), ROLES)
-        assert roles_in(open_points(path)) == ROLES
+        assert roles_in(Sheet(path).points()) == ROLES
     assert "brown" in file.read_text("utf-16")
     write_tracks(file, META, {"b/tail": [Place(3, 4, 5)]}, {"b/tail": Role()})
-    assert roles_in(open_points(file)).keys() == {"a/nose", "a/tail"}
+    assert roles_in(Sheet(file).points()).keys() == {"a/nose", "a/tail"}
 
 
 def test_one_id_in_two_groups_stays_one_track_with_a_warning(tmp_path, caplog):
     (tmp_path / "a.csv").write_text("t,x,y,id,group\n0,1,2,nose,a\n1,1,2,nose,b\n")
-    assert roles_in(open_points(tmp_path / "a.csv")) == {"nose": Role("a")}
+    assert roles_in(Sheet(tmp_path / "a.csv").points()) == {"nose": Role("a")}
     assert "write the id 'b/nose'" in caplog.text
 
 

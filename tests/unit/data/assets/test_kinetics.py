@@ -109,7 +109,7 @@ def test_a_second_run_does_not_decode_again(table: Path, clips: Path, tmp_path: 
     output = tmp_path / "kinetics"
     build_kinetics(table, clips, output)
     (clips / "broken00000_000007_000017.mp4").unlink()
-    (output / "id-bcdefghijk_000000_000010.annotations.npz").write_bytes(b"damaged")
+    (output / "id-bcdefghijk_000000_000010.annotations.npz").unlink()
     inodes = {path: path.stat().st_ino for path in output.glob("*.mp4")}
     assert len(build_kinetics(table, clips, output).videos) == 2
     rewritten = [path.name for path, inode in inodes.items() if path.stat().st_ino != inode]
@@ -122,8 +122,8 @@ def test_a_second_run_does_not_decode_again(table: Path, clips: Path, tmp_path: 
         ("", "has no rows"),
         ("abc,1,11\n", "line 1 is not a row"),
         ("abc,1,11,0.5,0.5\n", "line 1 is not a row"),
-        ("abc,one,11,0.5,0.5,0\nabc,1,11,0.5,x,0\n", "line 2 is not a row"),  # line 1 counts as a header
-        ("abc,1,11,0.5,0.5,0\nabc,1,11,0.5,0.5,0,0.5,0.5,0\n", "line 2 has 2 frames: the clip's first row has 1"),
+        ("abc,1,11,0.5,0.5,0\nabc,1,11,0.5,x,0\n", "line 2 is not a row"),
+        ("abc,1,11,0.5,0.5,0\nabc,1,11,0.5,0.5,0,0.5,0.5,0\n", "line 2 .* 2 frames, but its clip's first row has 1"),
         ("../../x,1,11,0.5,0.5,0\n", "line 1 is not a row"),
         ("abc,-1,11,0.5,0.5,0\n", "line 1 is not a row"),
     ],
@@ -132,11 +132,6 @@ def test_a_table_that_does_not_fit_is_refused_by_line(tmp_path: Path, text: str,
     (tmp_path / "table.csv").write_text(text)
     with pytest.raises(InputError, match=complaint):
         read_csv(tmp_path / "table.csv")
-
-
-def test_occlusion_may_be_written_as_words(tmp_path: Path) -> None:
-    (tmp_path / "table.csv").write_text("abc,1,11,0.5,0.5,True,0.5,0.5,False\n")
-    assert read_csv(tmp_path / "table.csv")[0].occluded.tolist() == [[True, False]]
 
 
 def test_folders_that_cannot_be_right_are_refused(table: Path, tmp_path: Path) -> None:

@@ -8,7 +8,7 @@ from playwright.sync_api import expect
 
 from everypoint.config.load import read_measure
 from everypoint.data.points.roles import roles_in
-from everypoint.data.points.table import open_points
+from everypoint.data.points.table import Sheet
 from tests.browser import reload, until
 from tests.unit.interfaces.viewer import made, test_page
 from tests.unit.interfaces.viewer.test_page_tracks import at, colour, drag
@@ -73,7 +73,7 @@ def test_from_body_parts_to_speeds_labels_and_the_next_video(visit, tmp_path, mo
     page.click("#save")
     expect(page.locator("#message")).to_contain_text("and clip.measure.yaml")
     assert read_measure(tmp_path / "clip.measure.yaml")["angles"] == [
-        list(roles_in(open_points(tmp_path / "clip.queries.csv")))
+        list(roles_in(Sheet(tmp_path / "clip.queries.csv").points()))
     ]
     reload(page)
     expect(page.locator("#curves output")).to_have_text(values)
@@ -85,8 +85,8 @@ def test_from_body_parts_to_speeds_labels_and_the_next_video(visit, tmp_path, mo
     answer(page, (20, 10), (10, 20), (10, 30))
     page.click("#save")
     expect(page.locator("#save")).to_be_disabled()
-    roles = roles_in(open_points(tmp_path / "next.queries.csv"))
-    assert roles == roles_in(open_points(tmp_path / "clip.queries.csv"))
+    roles = roles_in(Sheet(tmp_path / "next.queries.csv").points())
+    assert roles == roles_in(Sheet(tmp_path / "clip.queries.csv").points())
     assert roles[f"mouse/{made.HOSTILE}"] == ("mouse", ("mouse/neck",), "#123456")
 
 
