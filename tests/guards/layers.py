@@ -49,8 +49,8 @@ ORDERS = {
     "everypoint.evaluate": (
         "files tapvid video_check",
         "over_time sampling survival",
-        "joints protocol",
-        "datasets query_check",
+        "protocol",
+        "datasets joints query_check",
         "predictions",
         "cli",
     ),

@@ -36,10 +36,6 @@ ALLOWED_WRITES = {
         "everypoint/interfaces/commands/run/watch.py",
         "?.open writes to a final name",
     ): "a log, written while people read it",
-    (
-        "everypoint/data/assets/unpack.py",
-        "os.replace writes to a final name",
-    ): "publishes a whole folder with its manifest",
 }
 
 

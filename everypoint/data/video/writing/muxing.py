@@ -52,7 +52,8 @@ WITH_ALPHA = {
 
 def h264(crf: int, effort: str, threads: int | None = None) -> Format:
     """An MP4 file that starts to play before it is loaded."""
-    video = "libx264", {"preset": effort, "crf": str(crf), "threads": str(threads or 0)}
+    repeatable = {"x264-params": "cpu-independent=1"}  # with AVX-512, equal frames otherwise give different files
+    video = "libx264", {"preset": effort, "crf": str(crf), "threads": str(threads or 0)} | repeatable
     return Format("yuv420p", video, ("aac", {"b": "192k"}), ("mp4", {"movflags": "+faststart"}))
 
 

@@ -7,7 +7,7 @@ read, because no other one is needed.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 import cv2
 import numpy as np
@@ -18,10 +18,15 @@ from everypoint.pipeline.pips_training.data import sampling, spatial
 from everypoint.pipeline.pips_training.data.augment import augment_colours
 from everypoint.pipeline.pips_training.data.sampling import Trajectories
 
-if TYPE_CHECKING:
-    from everypoint.pipeline.pips_training.data.odyssey import SequenceFolder
-
 _STREAMS = {"colours": 0, "erase": 1, "time": 2, "place": 3, "choice": 4}
+
+
+class AnnotatedSequence(Protocol):
+    """What is read of a sequence; see ``SequenceFolder`` in odyssey.py."""
+
+    def rgb(self, t: int) -> np.ndarray: ...
+    def mask(self, t: int) -> np.ndarray: ...
+    def annotations(self) -> Trajectories: ...
 
 
 class UnusableWindowError(Exception):
@@ -29,7 +34,7 @@ class UnusableWindowError(Exception):
 
 
 def draw(
-    folder: SequenceFolder, frames: np.ndarray, options: ExportOptions, key: tuple[int, ...]
+    folder: AnnotatedSequence, frames: np.ndarray, options: ExportOptions, key: tuple[int, ...]
 ) -> tuple[list[np.ndarray], np.ndarray]:
     """Make a sample from some frames of a sequence. Its random draws depend only on ``key``.
 
