@@ -118,6 +118,13 @@ def widen_pipe(descriptor: int) -> None:
             fcntl.fcntl(descriptor, fcntl.F_SETPIPE_SZ, 1 << 20)
 
 
+def write_all(descriptor: int, data: bytes) -> None:
+    """Write to a pipe without a buffer, whose lock a blocked thread would hold."""
+    rest = memoryview(data)
+    while rest:
+        rest = rest[os.write(descriptor, rest) :]
+
+
 def patiently(action: Callable[..., Any], *arguments: Any) -> Any:
     """Call a file operation. On Windows, retry on PermissionError, since another process may have the file open."""
     until = time.monotonic() + PATIENCE

@@ -1,14 +1,14 @@
 """An object in a child process, whose methods this process calls. The child ends as soon as its parent does.
 
-Both exchange lines of JSON, in which arrays and bytes are base64. ``multiprocessing`` is no option, because its child
-imports the parent's main script again, which in a job is that of Snakemake.
+Both exchange lines of JSON, each followed by the raw bytes of its arrays. ``multiprocessing`` is no option, because its
+child imports the parent's main script again, which in a job is that of Snakemake.
 """
 
 from __future__ import annotations
 
-import base64
 import contextlib
 import faulthandler
+import functools
 import json
 import logging
 import os
@@ -19,8 +19,9 @@ import signal
 import subprocess
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Generator, Mapping
 from concurrent.futures import CancelledError
+from io import BufferedReader
 from pathlib import Path
 from typing import IO, Any, cast
 
@@ -48,19 +49,32 @@ class Worker:
         settings: its other arguments.
         scratch: a folder for the child's temporary files, which is deleted when either process ends.
         background: give the child a low priority.
+        variables: are added to its environment.
+        has_stdin: the child can read what :meth:`feed` sends. Otherwise its standard input is empty.
     """
 
     def __init__(
-        self, target: str, settings: dict[str, Any], *, scratch: Path | None = None, background: bool = False
+        self,
+        target: str,
+        settings: dict[str, Any],
+        *,
+        scratch: Path | None = None,
+        background: bool = False,
+        variables: Mapping[str, str] | None = None,
+        has_stdin: bool = False,
     ) -> None:
         # In a conda environment, only Snakemake's additions to the path find everypoint.
         paths = {"PYTHONPATH": os.pathsep.join(filter(os.path.isabs, sys.path)), "PYTHONSAFEPATH": "1"}
         temporary = dict.fromkeys(("TMPDIR", "TEMP", "TMP"), str(scratch)) if scratch else {}
-        command, environment = [sys.executable, "-m", __name__], os.environ | paths | temporary
-        self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment)
-        self._input, self._output = cast(IO[bytes], self._process.stdin), cast(IO[bytes], self._process.stdout)
+        python, environment = sys.executable, {**os.environ, **paths, **temporary, **(variables or {})}
+        if system.WINDOWS and sys.prefix != sys.base_prefix:  # as in multiprocessing: skip the environment's launcher
+            python, environment["__PYVENV_LAUNCHER__"] = vars(sys)["_base_executable"], sys.executable
+        pipe = subprocess.PIPE
+        self.process = subprocess.Popen([python, "-m", __name__], stdin=pipe, stdout=pipe, env=environment)
+        self._pipes = _Pipes(cast(BufferedReader, self.process.stdout), cast(IO[bytes], self.process.stdin))
+        system.widen_pipe(self._pipes.input.fileno())
         self._scratch = scratch
-        _send(self._input, [target, settings, scratch and str(scratch), background])
+        self._pipes.send(target, settings, scratch and str(scratch), background, has_stdin)
 
     def call(self, method: str, *arguments: Any, on_note: Callable[[Any], bool] = lambda _: True) -> Any:
         """The result of a method of the child's object. Only one thread at a time may call this.
@@ -69,61 +83,97 @@ class Worker:
         warnings are logged here, and its :class:`EverypointError` and ``CancelledError`` are raised here. After any
         other exception or a crash, this raises :class:`WorkerEndedError`.
         """
-        _send(self._input, [method, arguments])
-        while message := _receive(self._output):
+        self._pipes.send("call", [method, arguments])
+        while (answer := self._answer())[0] == "note":
+            self._pipes.send("reply", on_note(answer[1]))
+        return answer[1]
+
+    def iterate(self, method: str, *arguments: Any) -> Generator[Any, None, None]:
+        """Like :meth:`call`, for a generator. The child runs ahead, and closing this waits until it has stopped."""
+        self._pipes.send("call", [method, arguments])
+        return self._items()
+
+    def _items(self) -> Generator[Any, None, None]:
+        try:
+            while (answer := self._answer())[0] == "item":
+                yield answer[1]
+        except GeneratorExit:
+            if not sys.is_finalizing() and self.process.poll() is None:  # which is false in a fork, too
+                self._pipes.send("cancel", None)
+                while self._answer()[0] == "item":
+                    pass
+
+    def feed(self, data: bytes) -> None:
+        """Write to the child's standard input, and wait while it is full. Empty ``data`` end it."""
+        self._pipes.send("stdin", data)
+
+    def _answer(self) -> list[Any]:
+        """The kind and the value of the child's next note, item or result."""
+        while message := self._pipes.receive():
             kind, value = message
-            if kind == "result":
-                return value
             if kind == "cancelled":
                 raise CancelledError
             if kind == "error":
                 raise getattr(errors, value["type"], errors.EverypointError)(value["text"])
-            if kind == "note":
-                _send(self._input, [on_note(value)])
-            else:
-                logger.log(value["level"], "%s", value["text"])
-        raise WorkerEndedError(self._process.wait())
+            if kind != "log":
+                return message
+            logger.log(value["level"], "%s", value["text"])
+        raise WorkerEndedError(self.process.wait())
 
     def close(self) -> None:
         """Kill the child, also during another thread's call."""
-        self._process.kill()
-        self._process.wait()
-        for pipe in (self._input, self._output):
+        self.process.kill()
+        if sys.is_finalizing():  # a stopped thread may hold the lock of a pipe, and Python would abort
+            return
+        self.process.wait()
+        for pipe in (self._pipes.output, self._pipes.input):
             with contextlib.suppress(OSError):
                 pipe.close()
         if self._scratch:
             shutil.rmtree(self._scratch, ignore_errors=True)
 
 
-def _send(pipe: IO[bytes], message: list[Any]) -> None:
-    line = json.dumps(message, default=_encoded).encode() + b"\n"
-    with contextlib.suppress(OSError, ValueError):  # the other process has ended, which the next read reveals
-        pipe.write(line)
-        pipe.flush()
+class _Pipes:
+    """One end of the connection. Several threads may send."""
 
+    def __init__(self, input: BufferedReader, output: IO[bytes]) -> None:
+        self.input, self.output, self._lock = input, output, threading.Lock()
 
-def _receive(pipe: IO[bytes]) -> Any:
-    """The next message; None if the other process has ended, or the pipe was closed."""
-    try:
-        line = pipe.readline()
-    except (OSError, ValueError):
-        return None
-    return json.loads(line, object_hook=_decoded) if line.endswith(b"\n") else None
+    def send(self, *message: Any) -> None:
+        """Send JSON values, bytes and arrays. A ``memoryview`` arrives as a ``bytearray``."""
+        buffers: list[Any] = []
+        line = json.dumps(message, default=functools.partial(_placeholder, buffers)).encode() + b"\n"
+        with self._lock, contextlib.suppress(OSError, ValueError):  # the other process has ended, as a read will tell
+            self.output.writelines([line, *buffers])
+            self.output.flush()
 
+    def receive(self) -> list[Any] | None:
+        """The next message; None if the other process has ended, or the pipe was closed."""
+        try:
+            return list(json.loads(self.input.readline(), object_hook=self._read_buffer))
+        except (OSError, ValueError):
+            return None
 
-def _encoded(value: Any) -> dict[str, Any]:
-    """Bytes or an array as JSON."""
-    if isinstance(value, bytes):
-        return {"$bytes": base64.b64encode(value).decode()}
-    return {"$array": value.tobytes(), "type": value.dtype.str, "shape": value.shape}
-
-
-def _decoded(value: dict[str, Any]) -> Any:
-    if "$array" in value:
+    def _read_buffer(self, value: dict[str, Any]) -> Any:
+        """The reverse of :func:`_placeholder`. Other values stay."""
+        if "$bytes" not in value:
+            return value
+        if self.input.readinto(data := bytearray(value["$bytes"])) < len(data):
+            raise OSError("the pipe has ended")
+        if "shape" not in value:
+            return bytes(data) if value["readonly"] else data
         import numpy as np  # a job without arrays does not wait for it
 
-        return np.frombuffer(bytearray(value["$array"]), value["type"]).reshape(value["shape"])
-    return base64.b64decode(value["$bytes"]) if "$bytes" in value else value
+        return np.frombuffer(data, value["type"]).reshape(value["shape"])
+
+
+def _placeholder(buffers: list[Any], value: Any) -> dict[str, Any]:
+    """Describe bytes or an array in JSON, and append the data to ``buffers``."""
+    if isinstance(value, (bytes, memoryview)):
+        buffers.append(value)
+        return {"$bytes": memoryview(value).nbytes, "readonly": isinstance(value, bytes)}
+    buffers.append(value.tobytes())
+    return {"$bytes": value.nbytes, "type": value.dtype.str, "shape": value.shape}
 
 
 class _Child(logging.Handler):
@@ -131,17 +181,21 @@ class _Child(logging.Handler):
 
     def __init__(self) -> None:
         super().__init__(logging.WARNING)
-        self._input, self._output = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb")
-        os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # libraries and their programs must not use the pipes
+        self._pipes = _Pipes(os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb"))
+        readable, self._stdin = os.pipe()
+        os.dup2(readable, 0)  # libraries and their programs must not use the connection
         os.dup2(2, 1)
         self._inbox: queue.SimpleQueue[Any] = queue.SimpleQueue()
+        self._is_cancelled = False
 
     def emit(self, record: logging.LogRecord) -> None:
-        _send(self._output, ["log", {"level": record.levelno, "text": self.format(record)}])
+        self._pipes.send("log", {"level": record.levelno, "text": self.format(record)})
 
     def serve(self) -> None:
         """Answer calls until the process ends."""
-        target, settings, scratch, background = _receive(self._input) or os._exit(1)
+        target, settings, scratch, background, has_stdin = self._pipes.receive() or os._exit(1)
+        if not has_stdin:
+            os.close(self._stdin)
         threading.Thread(target=self._listen, args=(scratch,), daemon=True).start()
         if background:
             system.give_way()
@@ -150,23 +204,38 @@ class _Child(logging.Handler):
             method, arguments = self._inbox.get()
             try:
                 served = served or pkgutil.resolve_name(target)(self._notify, **settings)
-                answer = ["result", getattr(served, method)(*arguments)]
+                result = getattr(served, method)(*arguments)
+                if isinstance(result, Generator):
+                    self._send_items(result)
+                self._pipes.send("result", None if isinstance(result, Generator) else result)
             except errors.EverypointError as error:
-                answer = ["error", {"type": type(error).__name__, "text": str(error)}]
+                self._pipes.send("error", {"type": type(error).__name__, "text": str(error)})
             except CancelledError:
-                answer = ["cancelled", None]
-            _send(self._output, answer)
+                self._pipes.send("cancelled", None)
+
+    def _send_items(self, items: Generator[Any, None, None]) -> None:
+        with contextlib.closing(items):
+            for item in items:
+                self._pipes.send("item", item)
+                if self._is_cancelled:
+                    return
 
     def _notify(self, value: Any) -> None:
-        _send(self._output, ["note", value])
-        (go_on,) = self._inbox.get()
-        if not go_on:
+        self._pipes.send("note", value)
+        if not self._inbox.get():
             raise CancelledError
 
     def _listen(self, scratch: str | None) -> None:
-        """Queue the parent's messages. When it has ended, end this process at once, whatever is being computed."""
-        while message := _receive(self._input):
-            self._inbox.put(message)
+        """Handle the parent's messages. When it has ended, end this process at once, whatever is being computed."""
+        while message := self._pipes.receive():
+            kind, value = message
+            self._is_cancelled = kind == "cancel"
+            if kind in ("call", "reply"):
+                self._inbox.put(value)
+            elif kind == "stdin" and value:
+                system.write_all(self._stdin, value)
+            elif kind == "stdin":
+                os.close(self._stdin)
         if scratch:
             shutil.rmtree(scratch, ignore_errors=True)
         os._exit(1)

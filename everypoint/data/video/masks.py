@@ -21,9 +21,9 @@ from PIL import Image
 
 from everypoint.base.numerics.conversion import to_numpy
 from everypoint.data.video.decoding import tiff
-from everypoint.data.video.decoding.image_header import DAMAGED, image_size, orientation
-from everypoint.data.video.decoding.images import decode_raw, turned
-from everypoint.data.video.decoding.pixels import check_pixels, size_text
+from everypoint.data.video.decoding.image_header import DAMAGED, orientation
+from everypoint.data.video.decoding.images import decode_raw
+from everypoint.data.video.decoding.pixels import size_text, turned
 from everypoint.data.video.mask_colours import PALETTE, WHITE, is_blended, packed, plain_colours
 from everypoint.data.video.paths import bytes_of, shown
 from everypoint.errors import InputError
@@ -37,8 +37,6 @@ FAINT = 25  # of 255; lower opacities are noise
 MAX_CHANNELS = 4
 LARGEST_ID = 2**31 - 1
 SAME_SHAPE = 0.01  # relative difference of two aspect ratios that rounding explains
-_BITS = 258  # the tag of TIFF for the bits of each channel
-_PHOTOMETRIC, _WHITE_IS_ZERO = 262, 0  # a tag of TIFF, and its value for ImageJ's inverting look-up table
 
 log = logging.getLogger(__name__)
 
@@ -164,15 +162,11 @@ def has_shape(own: tuple[int, ...], size: tuple[int, int], aspect: float, tolera
 
 def _read_file(path: Path) -> Stored:
     data, name = bytes_of(path), shown(path.name)
-    if data[:2] in (b"II", b"MM") and (size := image_size(data)):
-        check_pixels(name, *size)
-        if tiff.is_stack(path):
-            log.warning("only the first page of %s is used; save the masks of several frames in a folder", name)
-        if (layer := _tiff_layer(data)) is not None:
-            return Stored(name, layer)
-        if (numbers := _tiff_numbers(data)) is not None:
-            return Stored(name, numbers)
-    pixels = decode_raw(data, name)
+    if tiff.is_stack(path):
+        log.warning("only the first page of %s is used; save the masks of several frames in a folder", name)
+    pixels = tiff.first_page(data, name, as_labels=True) if tiff.is_tiff(data) else decode_raw(data, name)
+    if pixels.dtype == bool:
+        pixels = pixels * np.uint8(255)
     image = Stored(name, pixels, lossy=data[:2] == b"\xff\xd8" or (data[8:12] == b"WEBP" and b"VP8L" not in data))
     with contextlib.suppress(*DAMAGED), Image.open(io.BytesIO(data)) as file:
         if file.mode == "P" and not image.transparent:
@@ -181,30 +175,6 @@ def _read_file(path: Path) -> Stored:
             if _are_ids(indices, palette):
                 return Stored(name, indices, palette)
     return image
-
-
-def _tiff_layer(data: bytes) -> np.ndarray | None:
-    """A TIFF with 8 bits and transparent pixels as straight RGBA; None for others.
-
-    OpenCV drops the alpha of grey images, and rounds the colours of faint pixels.
-    """
-    with contextlib.suppress(*DAMAGED), Image.open(io.BytesIO(data)) as file:
-        grey = file.mode in ("LA", "La")
-        straight = file.mode == "RGBA" and tiff.alpha_of(io.BytesIO(data)) == tiff.STRAIGHT
-        if grey or (straight and np.max(file.getexif()[_BITS]) == 8):
-            layer = np.array(file.convert("LA").convert("RGBA") if grey else file)
-            return layer if layer[..., 3].min() < 255 else None
-    return None
-
-
-def _tiff_numbers(data: bytes) -> np.ndarray | None:
-    """The stored values of a TIFF with one channel of any type; None for others."""
-    with contextlib.suppress(cv2.error, *DAMAGED):
-        numbers, tags = cv2.imdecode(np.frombuffer(data, np.uint8), cv2.IMREAD_UNCHANGED), Image.Exif()
-        tags.load(data)
-        if numbers is not None and numbers.ndim == 2:  # OpenCV inverts those of up to 8 bits, as they are shown
-            return np.invert(numbers) if numbers.itemsize == 1 and tags.get(_PHOTOMETRIC) == _WHITE_IS_ZERO else numbers
-    return None
 
 
 def _are_ids(indices: np.ndarray, palette: np.ndarray) -> bool:

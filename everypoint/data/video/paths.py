@@ -135,17 +135,6 @@ def _first_twins(names: list[str]) -> list[str]:
     return [] if first is None else [name for name in names if os.path.splitext(name)[0] == first]
 
 
-def reordered(folder: Path) -> bool:
-    """Whether earlier releases read other frames: in another order of decimal numbers, or depth instead of colours."""
-    images = [name for name in names_in(folder) if is_image_name(name)]
-    if (depth := _depth_twins(folder, images)) and not set(depth).isdisjoint(_once(folder, images)):
-        return True
-    if not decimal_parts([os.path.splitext(name)[0] for name in images]):
-        return False
-    names = [file.name for file in image_files(folder)]
-    return names != sorted(names, key=natural_key)
-
-
 def places_of(stems: list[str]) -> tuple[list[int], str]:
     """Where images belong by the numbers in their names, counted from the first; and the missing numbers, as text.
 

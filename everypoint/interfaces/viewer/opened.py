@@ -18,7 +18,6 @@ from everypoint.data.points.queries_csv import queries_file
 from everypoint.data.video.frame_cache import FrameCache
 from everypoint.data.video.paths import shown
 from everypoint.data.video.sidecars import read_mask
-from everypoint.data.video.sources.corrections import order_mark
 from everypoint.errors import EverypointError, InputError
 from everypoint.interfaces.viewer.document.items import Marked, point_of
 from everypoint.interfaces.viewer.frames import open_frames, open_originals
@@ -185,8 +184,6 @@ class Opened:
         paths, frames = [self.video.results] if self.video.results else self.video.entry.files, self.video.frames
         options = frames.model_dump_json(exclude={"clock"} if frames.clock == "auto" else None)
         source = [*(part for path in paths for part in identity(Path(path))), options]
-        if not self.video.results and (mark := order_mark(self.video.entry)):
-            source.append(mark)
         return Kept(
             source,
             self._gigabytes,

@@ -152,13 +152,9 @@ def frames_for(meta: str, frames: str | None, entry: Entry | None) -> np.ndarray
 
 def _completed(meta: VideoMeta, frames: Any, entry: Entry | None) -> VideoMeta:
     """Fill in the metadata that older files lack. The file is not rewritten, which would invalidate its models."""
-    from everypoint.data.video.calibration import calibrated, completed, of_stills
-    from everypoint.data.video.sources.corrections import had_wrong_intervals
-
-    if entry and meta.assumed_rate and had_wrong_intervals(entry):  # photos whose clock was not read
-        return calibrated(meta, of_stills(entry))
     if meta.assumed_rate is not None:
         return meta
+    from everypoint.data.video.calibration import completed
     from everypoint.data.video.decoding.bars import picture_of
 
     return replace(completed(meta, entry), picture=picture_of(frames, meta.original_size))

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import contextlib
 import functools
 from collections.abc import Sequence
-from dataclasses import replace
 from types import ModuleType
 from typing import TYPE_CHECKING
 
@@ -15,7 +13,6 @@ from everypoint.base.array_trees import take
 from everypoint.base.host import progress
 from everypoint.base.track_arrays import Follow, TracksWithError, rows_of
 from everypoint.config.trackers import WalkPreset
-from everypoint.data.video.originals import started
 from everypoint.geometry import inside_index, length
 from everypoint.trackers.alignment.full_resolution import POINTS_PER_DECODING, at_full_resolution
 from everypoint.trackers.alignment.texture import surfaces_of
@@ -80,13 +77,11 @@ class StepTracker:
         inputs, count, points = self._frames.inputs, len(self._frames.inputs.frames), self.start(queries, past)
         found = live.drifting(points)
         parts = rows_of(live.may_be_in_view(points), points_at_once(count))
-        with started(inputs.originals, count) if inputs.originals else contextlib.nullcontext() as originals:
-            for number, rows in enumerate(parts):
-                with progress.within(number / len(parts), (number + 1) / len(parts)):
-                    tracks, shapes = self._propose_and_select(some := points.part(rows))
-                    video, patches = replace(inputs, originals=originals), some.appearance("original")
-                    found.put(rows, at_full_resolution(tracks, some.queries, shapes, video, patches))
-                    progress.tell(1, 1)
+        for number, rows in enumerate(parts):
+            with progress.within(number / len(parts), (number + 1) / len(parts)):
+                tracks, shapes = self._propose_and_select(some := points.part(rows))
+                found.put(rows, at_full_resolution(tracks, some.queries, shapes, inputs, some.appearance("original")))
+                progress.tell(1, 1)
         return found
 
     def start(self, queries: np.ndarray, past: Past) -> KeyPast:

@@ -1,15 +1,7 @@
 """Read the frames of a video file, a folder of images, a TAP-Vid pickle or an array into one array.
 
-These rules apply to all sources:
-
-* Frames are the stored ones in presentation order. None is duplicated or dropped to reach a constant rate, and time
-  stamps are kept. ``fps`` is the rate of the source, whatever the ``stride``. Images and TAP-Vid videos have no time
-  stamps and count as 25 frames per second, unless a TIFF has an interval (:mod:`everypoint.data.video.calibration`).
-* Rotation stored in the file is applied, and ``original_*`` is the size after it. Non-square pixels stay as stored.
-* Alpha is composited over black, more than 8 bits are scaled to 8, and the first video stream is used. A narrow
-  range of 16-bit values is spread over all levels. HDR is tone-mapped to BT.709, with a warning.
-* Frames of another size than the first are fitted into it, with a warning.
-* If a file is damaged, its undamaged frames are used, with a warning, if there are at least two.
+Frames are the stored ones in presentation order, upright. None is duplicated or dropped to reach a constant rate, and
+``fps`` is the rate of the source, whatever the ``stride``. docs/clips.md has the rules for each kind of source.
 """
 
 from __future__ import annotations
@@ -33,12 +25,13 @@ from everypoint.data.video.decoding.episodes import within_episode
 from everypoint.data.video.decoding.ffmpeg import Stream
 from everypoint.data.video.decoding.frame_stream import FrameStream
 from everypoint.data.video.decoding.joined import JoinedVideo, SeekableJoined
-from everypoint.data.video.decoding.notes import colour_notes, damage, gap_notes, shape_notes, size_notes
+from everypoint.data.video.decoding.notes import damage, format_notes, gap_notes, size_notes
 from everypoint.data.video.decoding.packets import frame_index
 from everypoint.data.video.decoding.pixels import resize_frame, size_text
+from everypoint.data.video.decoding.process import Log
 from everypoint.data.video.decoding.ranges import cached_index, cached_stream, check_listing, in_frames, range_notes
 from everypoint.data.video.decoding.seek import decode_from
-from everypoint.data.video.decoding.stills import STILL_FPS, is_stills, open_stills
+from everypoint.data.video.decoding.stills import STILL_FPS, Stills, is_stills, open_stills
 from everypoint.data.video.memory import SHORTEN, GrowingFrames, check_fits
 from everypoint.data.video.paths import UNREADABLE, shown, source_name
 from everypoint.data.video.sizes import MAX_FRAMES, chosen_frames, working_size
@@ -78,9 +71,8 @@ def stream_frames(
     if is_stills(entry):
         stills = open_stills(entry, options)
         seen = _pass_on(entry, options, _counted((stills[t] for t in range(len(stills))), len(stills)), keep)
-        notes = mismatches + stills.notes + range_notes(entry, options, len(stills))
-        meta = described(entry, options, seen.size, STILL_FPS, stills.times, notes, stills.source_hash(), seen)
-        return calibrated(with_files(meta, entry, stills.files), of_stills(entry))
+        meta = described_stills(entry, options, stills, seen.size, seen)
+        return replace(meta, source_hash=stills.source_hash(), warnings=[*mismatches, *meta.warnings])
     if entry.further:
         return _read_joined(entry, options, keep, in_memory=in_memory)
     snapshot, stream = snapshot_of([entry.path]), cached_stream(entry.path, entry.key)
@@ -103,8 +95,8 @@ def read_array(array: np.ndarray, options: FramesOptions, fps: float) -> tuple[n
     chosen = chosen_frames(len(array), options)
     held = GrowingFrames(entry.name)
     seen = _pass_on(entry, options, (array[index] for index in chosen), held.add)
-    frames, times = held.frames(), even_times(seen.frames, fps, options)
-    meta = described(entry, options, seen.size, fps, times, [], hashlib.sha256(frames.data).hexdigest(), seen)
+    meta = _described(entry, options, seen.size, fps, [number / fps for number in chosen], [], seen)
+    meta = replace(meta, source_hash=hashlib.sha256((frames := held.frames()).data).hexdigest())
     return frames, calibrated(meta, Calibration(assumed_rate=fps is STILL_FPS))  # the default, not a 25 that was passed
 
 
@@ -152,14 +144,13 @@ def _pass_on(
     return Seen(count, size, detector.cuts(options.cut_threshold) if detector else [], bars, repeats)
 
 
-def described(
+def _described(
     entry: Entry,
     options: FramesOptions,
     original: tuple[int, int],
     fps: float,
     times: list[float],
     notes: list[str],
-    source_hash: str = "",
     seen: Seen | None = None,
 ) -> VideoMeta:
     """Describe the frames in use, which have these ``times``; raises an error if they are too few or too many."""
@@ -175,7 +166,7 @@ def described(
     return VideoMeta(
         name=entry.name,
         source=source_name(entry.kind, entry.path, entry.key),
-        source_hash=source_hash,
+        source_hash="",
         fps=fps,
         frames=len(times),
         height=height,
@@ -195,7 +186,7 @@ def described(
     )
 
 
-def with_files(meta: VideoMeta, entry: Entry, starts: Mapping[Path, int]) -> VideoMeta:
+def _with_files(meta: VideoMeta, entry: Entry, starts: Mapping[Path, int]) -> VideoMeta:
     """A description that names the files of a joined recording, which have these first frames."""
     try:
         names = [Path(os.path.relpath(path, entry.path.parent)).as_posix() for path in starts]
@@ -236,15 +227,29 @@ def _read_video(entry: Entry, stream: Stream, options: FramesOptions, keep: Call
     if count < 2 and (reason := reader.log.reason("its end is missing" if stream.cut_off else "")):
         why = f"it is damaged and only {count} of its frames can be read ({reason})"
         raise InputError(f"{shown(entry.path.name)} cannot be used", why, UNREADABLE)
-    declared = stream.fps or STILL_FPS
-    times = [stamp / 1e6 for stamp in reader.stamps[:count]]
-    notes = (
-        shape_notes(stream) + colour_notes(stream) + size_notes(reader.log, stream) + range_notes(entry, options, count)
-    )
-    notes += damage(reader.log, stream, times, options) + gap_notes(stream, times, options)
-    fps = rate_of(times, declared, options.stride)
-    meta = described(entry, options, stream.size, fps, times, notes, video_hash(entry, options), seen)
-    return calibrated(meta, of_stream(entry, stream, times, options.stride, reader.log.restarts))
+    meta = described_video(entry, options, stream, reader.stamps[:count], reader.log, seen)
+    return replace(meta, source_hash=video_hash(entry, options))
+
+
+def described_video(
+    entry: Entry, options: FramesOptions, stream: Stream, stamps: list[int], log: Log, seen: Seen | None = None
+) -> VideoMeta:
+    """Describe the frames in use of a video file, which have these microseconds, without its hash."""
+    times = [stamp / 1e6 for stamp in stamps]
+    notes = format_notes(stream) + size_notes(log, stream) + range_notes(entry, options, len(times))
+    notes += damage(log, stream, times, options) + gap_notes(stream, times, options)
+    fps = rate_of(times, stream.fps or STILL_FPS, options.stride)
+    meta = _described(entry, options, stream.size, fps, times, notes, seen)
+    return calibrated(meta, of_stream(entry, stream, times, options.stride, log.restarts))
+
+
+def described_stills(
+    entry: Entry, options: FramesOptions, stills: Stills, size: tuple[int, int], seen: Seen | None = None
+) -> VideoMeta:
+    """Describe the images in use, which have this size (H, W), without their hash."""
+    notes = stills.notes + range_notes(entry, options, len(stills))
+    meta = _described(entry, options, size, STILL_FPS, stills.times, notes, seen)
+    return calibrated(_with_files(meta, entry, stills.files), of_stills(entry))
 
 
 def _read_joined(
@@ -263,10 +268,10 @@ def described_joined(entry: Entry, options: FramesOptions, video: JoinedVideo, s
     times, first = [video.times[number] for number in video.chosen], video.chapters[0]
     notes = video.notes + range_notes(entry, options, len(times))
     fps = rate_of(first.times, video.stream.fps or STILL_FPS, 1)
-    meta = described(entry, options, video.stream.size, fps, times, notes, seen=seen)
+    meta = _described(entry, options, video.stream.size, fps, times, notes, seen)
     stated = of_stream(entry, video.stream, times, options.stride, sum(one.restarts for one in video.chapters))
     stated = stated._replace(time_conflict=video.conflict or stated.time_conflict)
-    meta = calibrated(with_files(meta, entry, video.starts), stated)
+    meta = calibrated(_with_files(meta, entry, video.starts), stated)
     return replace(meta, timed_by="gaps between files", playback_fps=fps) if video.has_gaps else meta
 
 
@@ -276,7 +281,7 @@ def _whole(reader: FrameStream, limit: int) -> Iterator[np.ndarray]:
     for frame in reader:
         if last is not None:
             yield last
-        last, count = frame.copy(), count + 1
+        last, count = frame, count + 1
     if last is not None and not (reader.log.reason() and count < limit):
         yield last
 
@@ -288,8 +293,3 @@ def rate_of(times: list[float], declared: float, stride: int) -> float:
         return declared
     average = (len(times) - 1) * stride / span
     return declared if abs(average / declared - 1) < 0.01 else average
-
-
-def even_times(count: int, fps: float, options: FramesOptions) -> list[float]:
-    """Times in seconds of frames that follow each other evenly."""
-    return [(options.start + index * options.stride) / fps for index in range(count)]

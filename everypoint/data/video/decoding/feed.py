@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import itertools
 import math
-import os
 import re
 import threading
 import time
@@ -53,10 +52,7 @@ class Feed:
         self.log, self.has_times = self._request.log, has_times
         self.fps: float | None = None
         self.backlog_seconds = 0.0  # rises while the input waits for the decoder, and falls while there is none
-        pipe = self._request.worker.input
-        threading.Thread(target=self._copy, args=(chunks, os.dup(pipe.fileno())), daemon=True).start()
-        with contextlib.suppress(OSError):  # the worker has died, which iterating reports
-            pipe.close()
+        threading.Thread(target=self._copy, args=(chunks,), daemon=True).start()
 
     @classmethod
     def of_bytes(
@@ -90,10 +86,10 @@ class Feed:
 
     def __iter__(self) -> Iterator[tuple[np.ndarray, float | None]]:
         size = None
-        for message, data in self._request:
+        for message in self._request:
             if "stamp" in message:
                 size = size or tuple(message["size"])
-                image = resize_frame(np.array(data, np.uint8).reshape(*message["size"], 3), size)
+                image = resize_frame(np.frombuffer(message["pixels"], np.uint8).reshape(*message["size"], 3), size)
                 yield image, message["stamp"] / 1e6 if self.has_times else None
             elif self.has_times and 0 < (rate := message["fps"] or message["guessed_fps"]) <= MAX_RATE:
                 self.fps = round(rate, 2)
@@ -102,23 +98,18 @@ class Feed:
         """End the decoder at once, and with it the iteration. Any thread may call this."""
         self._request.stop()
 
-    def _copy(self, chunks: Iterable[bytes], descriptor: int) -> None:
-        """Write into the worker's pipe until either side ends, and close it."""
+    def _copy(self, chunks: Iterable[bytes]) -> None:
+        """Feed the worker until either side ends."""
+        worker, written = self._request.worker, time.perf_counter()
         try:
             with contextlib.suppress(OSError):
-                written = time.perf_counter()
-                for chunk in chunks:
+                for chunk in filter(None, chunks):
                     received = time.perf_counter()
                     backlog = max(0, self.backlog_seconds - (received - written))
-                    write_all(descriptor, chunk)
+                    worker.feed(chunk)
                     written = time.perf_counter()
                     self.backlog_seconds = backlog + written - received
+                    if worker.process.poll() is not None:
+                        return
         finally:
-            os.close(descriptor)
-
-
-def write_all(descriptor: int, data: bytes) -> None:
-    """Write to a pipe without a buffer, whose lock a blocked thread would hold."""
-    rest = memoryview(data)
-    while rest:
-        rest = rest[os.write(descriptor, rest) :]
+            worker.feed(b"")

@@ -125,7 +125,7 @@ def header_of(path: Path, member: str = "") -> Stream:
     span = span_of(path, member) if member else None
     container = container_of(path, span.start if span else 0, member)
     request = Request(input_of(path, container, span), {"header": {}}, PROBE_SECONDS)
-    headers = [header for header, _ in request]
+    headers = list(request)
     if not headers or not all(headers[0]["size"]):
         raise _unreadable(shown(path.name), request.log)
     check_pixels(shown(path.name), *headers[0]["size"])
@@ -190,8 +190,8 @@ def _levels_seen(stream: Stream) -> tuple[float, float] | None:
     samples: list[np.ndarray] = []
     last = max(0.0, (stream.duration or 0.0) - 1.5 / (stream.fps or 1))
     for second in np.linspace(0, last, SAMPLES if last else 1).tolist():
-        for _, data in stream.request({"frames": {**one, "seek": (second, second) if second else None}}):
-            values = np.frombuffer(data, "<u2")
+        for frame in stream.request({"frames": {**one, "seek": (second, second) if second else None}}):
+            values = np.frombuffer(frame["pixels"], "<u2")
             samples.append(values[:: 1 + len(values) // 10**6, None].copy())
         if samples and levels_of(samples) is None:
             return None
@@ -200,7 +200,7 @@ def _levels_seen(stream: Stream) -> tuple[float, float] | None:
 
 def _fields_seen(stream: Stream) -> str:
     """Which half of the pictures is earlier, by their content: camcorders call whole pictures interlaced, too."""
-    counts = [count for count, _ in stream.request({"fields": {"count": LOOKED_AT, "decoder": stream.decoder}})]
+    counts = list(stream.request({"fields": {"count": LOOKED_AT, "decoder": stream.decoder}}))
     top, bottom, whole = (counts[-1][kind] if counts else 0 for kind in ("tff", "bff", "progressive"))
     if top + bottom + whole == 0:  # nothing moves
         return stream.fields

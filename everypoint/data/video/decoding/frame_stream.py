@@ -21,8 +21,8 @@ ROUGH = "in_color_matrix=bt601:flags=bilinear"  # with this matrix the usual lum
 class FrameStream:
     """Decode the frames of a video file one at a time, in a worker process.
 
-    Iterate to get uint8 [H, W, 3] RGB arrays, upright, with alpha composited over black. The next frame reuses the same
-    array. ``stamps`` has the times of the frames so far, and ``log`` is complete after the last one.
+    Iterate to get uint8 [H, W, 3] RGB arrays, upright, with alpha composited over black. ``stamps`` has the times of
+    the frames so far, and ``log`` is complete after the last one.
 
     Args:
         stream: what to read.
@@ -57,28 +57,22 @@ class FrameStream:
         self.log = Log()
         self.stamps: list[int] = []  # microseconds, one per frame
         self._is_hdr = stream.tone_mapped and not rough
-        self._request: Request | None = None
+        self.request: Request | None = None
         self._stopped = False
 
-    def start(self) -> Request:
-        """Begin to decode before the first frame is needed, unless that has begun. Then iterate or :meth:`close`."""
-        if self._request is None:
-            end = None if self.count is None else self.first + (self.count - 1) * self.stride + 1
-            filters = {"before": list(self._filters_of_all_frames()), "after": list(self._conversion())}
-            choice = {"chosen": (self.first, end, self.stride), "seek": self.seek}
-            calls = {"frames": {"decoder": self.stream.decoder, **filters, **choice}}
-            self._request = self.stream.request(calls, DECODE_SECONDS)
-            self.log = self._request.log
-        if self._stopped:
-            self._request.stop()
-        return self._request
-
     def __iter__(self) -> Iterator[np.ndarray]:
-        name = shown(self.stream.path.name)
-        for message, data in self.start():
+        end = None if self.count is None else self.first + (self.count - 1) * self.stride + 1
+        filters = {"before": list(self._filters_of_all_frames()), "after": list(self._conversion())}
+        choice = {"chosen": (self.first, end, self.stride), "seek": self.seek}
+        calls = {"frames": {"decoder": self.stream.decoder, **filters, **choice}}
+        self.request = self.stream.request(calls, DECODE_SECONDS)
+        name, self.log = shown(self.stream.path.name), self.request.log
+        if self._stopped:
+            self.request.stop()
+        for message in self.request:
             check_pixels(name, *message["size"])
             self.stamps.append(message["stamp"])
-            frame = np.frombuffer(data, "<u2" if self._is_hdr else np.uint8).reshape(*message["size"], -1)
+            frame = np.frombuffer(message["pixels"], "<u2" if self._is_hdr else "u1").reshape(*message["size"], -1)
             frame = over_black(tone_mapped(frame, self.stream.colours) if self._is_hdr else frame)
             yield resize_frame(frame, self.size) if self.size else frame
         if self.log.failure:
@@ -89,14 +83,8 @@ class FrameStream:
     def stop(self) -> None:
         """End the decoder at once, and with it the iteration. Any thread may call this."""
         self._stopped = True
-        if self._request is not None:
-            self._request.stop()
-
-    def close(self) -> None:
-        """End the decoder if nobody iterates."""
-        self.stop()
-        if self._request is not None:
-            self._request.worker.close()
+        if self.request is not None:
+            self.request.stop()
 
     def _filters_of_all_frames(self) -> Iterator[tuple[str, str]]:
         if self.stream.fields:  # the two halves of a picture were taken one after the other: keep the first

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import io
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -11,7 +10,7 @@ import numpy as np
 
 from everypoint.data.video.decoding import tiff
 from everypoint.data.video.decoding.image_header import image_size, orientation
-from everypoint.data.video.decoding.pixels import check_pixels, over_black
+from everypoint.data.video.decoding.pixels import check_pixels, over_black, turned
 from everypoint.data.video.paths import UNREADABLE, bytes_of, shown
 from everypoint.errors import InputError
 
@@ -29,55 +28,20 @@ def decode_raw(data: bytes, name: str) -> np.ndarray:
 
     Raises :class:`InputError` if the data are not a complete image of at most 65 million pixels.
     """
-    size = image_size(data)
-    if size is None:
+    if tiff.is_tiff(data):
+        return tiff.first_page(data, name)
+    if (size := image_size(data)) is None:
         raise InputError(f"{name} is not a readable image", cure=UNREADABLE)
     check_pixels(name, *size)
-    start = data[:2]
-    jpeg = start == b"\xff\xd8"
+    is_jpeg = data.startswith(b"\xff\xd8")
     try:
-        image = cv2.imdecode(np.asarray(memoryview(data)), cv2.IMREAD_COLOR if jpeg else cv2.IMREAD_UNCHANGED)
+        image = cv2.imdecode(np.asarray(memoryview(data)), cv2.IMREAD_COLOR if is_jpeg else cv2.IMREAD_UNCHANGED)
     except cv2.error as error:
         raise InputError(f"{name} cannot be decoded", str(error.err), UNREADABLE) from error
-    pixels = channels(image, name)
-    if start not in (b"II", b"MM"):  # OpenCV has turned TIFFs and JPEGs
-        return pixels if jpeg else turned(pixels, orientation(data))
-    alpha = tiff.alpha_of(io.BytesIO(data)) if pixels.shape[2] == 4 else 0
-    # OpenCV returns 16 bits as they are stored, but premultiplies straight alpha of 8 bits.
-    return straightened(pixels, alpha == tiff.PREMULTIPLIED or (alpha == tiff.STRAIGHT and pixels.dtype == np.uint8))
-
-
-def straightened(image: np.ndarray, premultiplied: bool) -> np.ndarray:
-    """An image with straight alpha, from one whose colours may be ``premultiplied`` by their alpha."""
-    opaque = np.iinfo(image.dtype).max
-    if image.shape[2] != 4 or not premultiplied or image[..., 3].min() == opaque:
-        return image
-    alpha = image[..., 3:]
-    colours = image[..., :3] * (np.float32(opaque) / np.maximum(alpha, 1))
-    return np.dstack([colours.round().clip(max=opaque).astype(image.dtype), alpha])
-
-
-def channels(image: np.ndarray | None, name: str) -> np.ndarray:
-    """Check an image that OpenCV has decoded, and put its channels into RGB(A) order."""
     if image is None:
         raise InputError(f"{name} cannot be decoded", "it is damaged or not an image", UNREADABLE)
-    if image.dtype not in (np.uint8, np.uint16):
-        raise InputError(f"{name} cannot be used", f"its pixels are {image.dtype}", "save it with 8 or 16 bits")
-    if image.ndim == 2:
-        return image[..., None]
-    order = {1: [0], 3: [2, 1, 0], 4: [2, 1, 0, 3]}.get(image.shape[2])
-    if order is None:
-        raise InputError(f"{name} cannot be used", f"it has {image.shape[2]} channels", "save it as grey, RGB or RGBA")
-    return image[..., order]
-
-
-def turned(image: np.ndarray, orientation: int) -> np.ndarray:
-    """Show an image upright that is stored with an EXIF orientation, from 1 (upright) to 8."""
-    if orientation >= 5:  # rows and columns are exchanged
-        image = image.swapaxes(0, 1)
-        orientation = {5: 1, 6: 2, 7: 3, 8: 4}[orientation]
-    rows, columns = {1: (1, 1), 2: (1, -1), 3: (-1, -1), 4: (-1, 1)}[orientation]
-    return image[::rows, ::columns]
+    pixels = image[..., None] if image.ndim == 2 else image[..., [2, 1, 0, 3][: image.shape[2]]]
+    return pixels if is_jpeg else turned(pixels, orientation(data))  # OpenCV has turned a JPEG
 
 
 def levels_of(images: Sequence[np.ndarray]) -> tuple[float, float] | None:

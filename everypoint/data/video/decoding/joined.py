@@ -18,7 +18,7 @@ from everypoint.config.sections import FramesOptions
 from everypoint.data.video.cache import cached_per_file
 from everypoint.data.video.decoding.ffmpeg import Stream, header_of, probe
 from everypoint.data.video.decoding.frame_stream import FrameStream
-from everypoint.data.video.decoding.notes import colour_notes, damage, gap_notes, shape_notes
+from everypoint.data.video.decoding.notes import damage, format_notes, gap_notes
 from everypoint.data.video.decoding.packets import FrameIndex, frame_index
 from everypoint.data.video.decoding.pixels import size_text
 from everypoint.data.video.decoding.process import Log
@@ -142,7 +142,7 @@ class JoinedVideo:
         self.chosen = chosen_frames(len(self.times), options)
         self.stream = self.chapters[0].stream
         more = [f"{len(notes) - MAX_NOTES} more warnings concern its later files"] if len(notes) > MAX_NOTES else []
-        self.notes = shape_notes(self.stream) + colour_notes(self.stream) + notes[:MAX_NOTES] + more
+        self.notes = format_notes(self.stream) + notes[:MAX_NOTES] + more
 
     def source_hash(self) -> str:
         """Hex sha256 of the files. It differs if frames of theirs are left out."""

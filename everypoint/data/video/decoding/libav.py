@@ -1,21 +1,19 @@
 """The worker process that opens users' videos with PyAV. :mod:`.process` starts it and limits it.
 
-A request is one line of JSON on standard input. Each line of the answer is JSON too, and may announce bytes that follow
-it. The last line has the key ``end``. To start quickly, this module imports neither numpy nor everypoint.
-
-Time stamps are microseconds from the start of the file.
+To start quickly, this module does not import numpy. Time stamps are microseconds from the start of the file.
 """
 
 from __future__ import annotations
 
 import contextlib
-import io
 import itertools
-import json
+import logging
 import math
+import os
 import signal
 import struct
 import sys
+import warnings
 import zlib
 from collections.abc import Iterable, Iterator, Sequence
 from fractions import Fraction
@@ -34,7 +32,7 @@ MAX_REORDERING_SECONDS = 0.5  # by which a time stamp may lie before the last on
 UNSPECIFIED = 0  # as the location of chroma samples, it means the centre
 
 Filter = Sequence[str]  # the name of a filter of FFmpeg, and its options
-Answer = tuple[dict[str, Any], Any]  # a message, and the bytes that follow it or None
+Answer = dict[str, Any]
 
 
 class NoVideoError(Exception):
@@ -74,7 +72,7 @@ class Source:
         """Describe the video."""
         video, codec = self.video, self.video.cctx
         tags = {name.lower(): value for name, value in (video.metadata | self.container.metadata).items()}
-        described = {
+        yield {
             "number": video.index,
             "codec": codec.codec.canonical_name,
             "size": [codec.height, codec.width],
@@ -90,7 +88,6 @@ class Source:
             "audio": bool(self.container.streams.audio),
             "tags": {name: tags[name][:100] for name in TAGS if name in tags},
         }
-        yield described, None
 
     def packets(self, bitstream_filter: str, since: float | None, until: float | None) -> Iterator[Answer]:
         """List the packets between two times in seconds, as the fields of :class:`.packets.Packet`."""
@@ -103,7 +100,7 @@ class Source:
                 map(av.BitStreamFilterContext(bitstream_filter, self.video).filter, packets)
             )
         while rows := [self._row(packet) for packet in itertools.islice(packets, PACKETS_PER_MESSAGE)]:
-            yield {"packets": rows}, None
+            yield {"packets": rows}
 
     def _row(self, packet: Any) -> list[Any]:
         flags = packet.is_keyframe, packet.is_corrupt, packet.is_discard
@@ -114,7 +111,7 @@ class Source:
         frames = self._filtered(self._decoded(**decoder), [("idet", "")], 1)
         for frame in itertools.islice(frames, count):
             kinds = "tff", "bff", "progressive"
-            yield {kind: float(frame.metadata[f"lavfi.idet.multiple.{kind}"]) for kind in kinds}, None
+            yield {kind: float(frame.metadata[f"lavfi.idet.multiple.{kind}"]) for kind in kinds}
 
     def frames(
         self,
@@ -147,7 +144,8 @@ class Source:
                 packer = av.CodecContext.create("rawvideo", "w")
                 packer.height, packer.width, packer.pix_fmt = frame.height, frame.width, frame.format.name
                 packer.time_base, packer.thread_count = MICROSECOND, 1
-            yield {"stamp": round(frame.time * 1e6), "size": [frame.height, frame.width]}, packer.encode(frame)[0]
+            pixels = memoryview(packer.encode(frame)[0])
+            yield {"stamp": round(frame.time * 1e6), "size": [frame.height, frame.width], "pixels": pixels}
 
     def _decoded(self, name: str, threads: int, thread_type: str, max_pixels: int) -> Iterator[Any]:
         """All frames that can be decoded, with their time stamps. ``name`` is that of a special decoder, or empty."""
@@ -212,7 +210,7 @@ class Source:
             ]
             for frame in _through(run, filters, 1):
                 sent += frame.samples
-                yield {}, memoryview(frame.planes[0])[: 4 * frame.samples]
+                yield {"samples": memoryview(frame.planes[0])[: 4 * frame.samples]}
 
     def _audible(self, begin: float, end: float) -> Iterator[Any]:
         """The frames of sound around these seconds of the file, with times from ``begin`` on."""
@@ -298,35 +296,31 @@ def _rounded(number: Fraction) -> int:
     return nearest if number >= 0 else -nearest
 
 
-def _answers(request: dict[str, Any]) -> Iterator[Answer]:
-    """Carry out a request. The last message has the findings, with the errors that FFmpeg has logged."""
-    with av.logging.Capture(local=False) as logged:
-        findings: dict[str, Any] = {"errors": [], "messages": logged, "damaged": 0, "restarts": 0, "sizes": []}
-        given = request["input"]
-        # Without genpts, a packet has only the times that its file states. Where transport streams were joined, a
-        # whole frame counts as corrupt, so only the decoder can tell real damage there.
-        discards = "frames" in request["calls"] and given["demuxer"] != "mpegts"
-        flags = "-genpts" + "+discardcorrupt" * discards
-        try:
-            with av.open(given["url"], "r", given["demuxer"], given["options"], {"fflags": flags}) as container:
-                source = Source(container, given["number"], findings)
-                for name, arguments in request["calls"].items():
-                    yield from getattr(source, name)(**arguments)
-        except av.FFmpegError as error:
-            findings["errors"].append(error.strerror)  # its full text quotes the address, and so a password
-        except NoVideoError as error:
-            findings["errors"].append(str(error))
-    yield findings | {"end": True, "messages": [text.strip(" .\n") for *_, text in logged[:MAX_ERRORS]]}, None
+class Server:
+    """The object in the worker process."""
 
+    def __init__(self, _notify: object) -> None:
+        signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent decides what Ctrl-C ends
+        os.chdir(sys.prefix)  # Windows cannot delete the working directory of an idle worker
+        warnings.simplefilter("ignore")
+        logging.getLogger("libav").setLevel(logging.CRITICAL + 1)  # FFmpeg's messages may quote a password
+        av.logging.set_level(av.logging.ERROR)
+        av.logging.set_skip_repeated(False)
 
-def serve() -> None:
-    """Answer requests until standard input ends."""
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent decides what Ctrl-C ends
-    av.logging.set_level(av.logging.ERROR)
-    av.logging.set_skip_repeated(False)
-    for line in io.FileIO(0):  # without a buffer, because a video may follow the request
-        for message, data in _answers(json.loads(line)):
-            view = memoryview(data or b"")
-            sys.stdout.buffer.write(json.dumps(message | {"bytes": view.nbytes}).encode() + b"\n")
-            sys.stdout.buffer.write(view)
-            sys.stdout.buffer.flush()
+    def answers(self, given: dict[str, Any], calls: dict[str, Any]) -> Iterator[Answer]:
+        """Carry out a :class:`.process.Request`. The last message has the findings, with FFmpeg's logged errors."""
+        with av.logging.Capture(local=False) as logged:
+            findings: dict[str, Any] = {"errors": [], "messages": logged, "damaged": 0, "restarts": 0, "sizes": []}
+            # Without genpts, a packet has only the times that its file states. Where transport streams were joined, a
+            # whole frame counts as corrupt, so only the decoder can tell real damage there.
+            flags = "-genpts" + "+discardcorrupt" * ("frames" in calls and given["demuxer"] != "mpegts")
+            try:
+                with av.open(given["url"], "r", given["demuxer"], given["options"], {"fflags": flags}) as container:
+                    source = Source(container, given["number"], findings)
+                    for name, arguments in calls.items():
+                        yield from getattr(source, name)(**arguments)
+            except av.FFmpegError as error:
+                findings["errors"].append(error.strerror)  # its full text quotes the address, and so a password
+            except NoVideoError as error:
+                findings["errors"].append(str(error))
+        yield {"findings": findings | {"messages": [text.strip(" .\n") for *_, text in logged[:MAX_ERRORS]]}}

@@ -16,16 +16,13 @@ JITTER_FRAMES = 0.25  # by which a step of a constant rate may be off
 MIN_STEADY_SHARE = 0.7  # of the steps; with fewer, the rate varies and a long step is no loss
 
 
-def shape_notes(stream: Stream) -> list[str]:
-    """A sentence about pixels that are not square."""
-    note = "its pixels are not square; points count the stored pixels, and measures and videos follow the shown shape"
-    return [] if stream.pixel_aspect == 1 else [note]
-
-
-def colour_notes(stream: Stream) -> list[str]:
-    """A sentence about HDR."""
-    note = "its frames, and the videos and images made from them, are tone-mapped to SDR"
-    return [f"it is HDR ({HDR[stream.colours.transfer]}); {note}"] if stream.tone_mapped else []
+def format_notes(stream: Stream) -> list[str]:
+    """Sentences about pixels that are not square, and about HDR."""
+    shape = "its pixels are not square; points count the stored pixels, and measures and videos follow the shown shape"
+    notes = [] if stream.pixel_aspect == 1 else [shape]
+    if hdr := HDR.get(stream.colours.transfer):
+        notes.append(f"it is HDR ({hdr}); its frames, and the videos and images made from them, are tone-mapped to SDR")
+    return notes
 
 
 def size_notes(log: Log, stream: Stream) -> list[str]:

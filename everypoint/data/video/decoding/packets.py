@@ -113,7 +113,7 @@ def _packets(stream: Stream, bitstream_filter: str = "", between: tuple[float, f
         return []
     since, until = between or (None, None)
     request = stream.request({"packets": {"bitstream_filter": bitstream_filter, "since": since, "until": until}})
-    packets = [Packet(*row) for message, _ in request for row in message["packets"]]
+    packets = [Packet(*row) for message in request for row in message["packets"]]
     if stream.codec == "vp8":  # its frames that are never shown have the time of the next one
         packets = list({packet.pts: packet for packet in reversed(packets)}.values())[::-1]
     return [] if request.log.reason() or _is_joined(stream, packets) else packets

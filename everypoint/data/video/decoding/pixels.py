@@ -45,3 +45,12 @@ def resize_frame(frame: np.ndarray, size: tuple[int, int]) -> np.ndarray:
     if shrunk != tuple(size):
         frame = cv2.resize(frame, (size[1], size[0]), interpolation=cv2.INTER_LINEAR)
     return frame
+
+
+def turned(image: np.ndarray, orientation: int) -> np.ndarray:
+    """Show an image upright that is stored with an EXIF orientation, from 1 (upright) to 8."""
+    if orientation >= 5:  # rows and columns are exchanged
+        image = image.swapaxes(0, 1)
+        orientation = {5: 1, 6: 2, 7: 3, 8: 4}[orientation]
+    rows, columns = {1: (1, 1), 2: (1, -1), 3: (-1, -1), 4: (-1, 1)}[orientation]
+    return image[::rows, ::columns]

@@ -52,8 +52,6 @@ def decode_from(
         first = list(itertools.islice(decoded, 1))
         if first and reader.stamps[0] == index.stamps[frames.start]:
             return reader, itertools.chain(first, decoded)
-        reader.stop()
-        next(decoded, None)
     reader = FrameStream(stream, frames.start, frames.step, len(frames), size)
     return reader, iter(reader)
 
@@ -66,7 +64,7 @@ class Seekable(ABC):
 
     @abstractmethod
     def frames(self, first: int) -> Generator[np.ndarray, None, None]:
-        """The frames in use from number ``first`` on, uint8 [H, W, 3] at working size. The next may reuse the array."""
+        """The frames in use from number ``first`` on, uint8 [H, W, 3] at working size."""
 
     def key(self, t: int) -> int:
         """The frame at which decoding starts if frame t is needed first."""
@@ -106,14 +104,13 @@ class SeekableVideo(Seekable):
         count: int,
         size: tuple[int, int],
         index: FrameIndex | None,
-        begun: FrameStream | None = None,
         *,
         rough: bool = False,
     ) -> None:
         self._stream, self._options, self._count, self._size = stream, options, count, size
         self._index, self._rough = index, rough
         self._tries: tuple[int, ...] = _BACK if index else ()
-        self._begun, self._run = begun, begun  # at the first frame in use
+        self._run: FrameStream | None = None
         self._last: np.ndarray | None = None
 
     def frames(self, first: int) -> Generator[np.ndarray, None, None]:
@@ -121,14 +118,10 @@ class SeekableVideo(Seekable):
         while at < self._count and not self._stopped:
             run = self._open(at)
             before = at
-            decoded = iter(run)
-            for frame in decoded:
+            for frame in run:
                 if run.seek and run.stamps[-1] != self._stamp(at):
                     break
                 at += 1
-                if at == self._count:  # let the request finish, so that its worker serves the next
-                    frame = frame.copy()
-                    next(decoded, None)
                 self._last = frame
                 yield frame
             if at == before and not self._stopped:
@@ -149,15 +142,11 @@ class SeekableVideo(Seekable):
 
     def stop(self) -> None:
         super().stop()
-        for run in (self._begun, self._run):
-            if run is not None:
-                run.stop()
+        if self._run is not None:
+            self._run.stop()
 
     def _open(self, at: int) -> FrameStream:
         """Start a decoder at a frame in use."""
-        if at == 0 and self._begun:
-            begun, self._begun = self._begun, None
-            return begun
         number = self._number(at)
         seek = _seek_times(self._stream, self._index, number, self._tries[0]) if self._index and self._tries else None
         first, left = 0 if seek else number, self._count - at

@@ -15,15 +15,7 @@ from everypoint.base.artifacts.folder import sha256_of
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.cache import cached_per_file
 from everypoint.data.video.decoding import tiff
-from everypoint.data.video.decoding.images import (
-    SAMPLES,
-    decode_image,
-    decode_raw,
-    levels_of,
-    straightened,
-    to_rgb8,
-    turned,
-)
+from everypoint.data.video.decoding.images import SAMPLES, decode_image, decode_raw, levels_of, to_rgb8
 from everypoint.data.video.decoding.pixels import size_text
 from everypoint.data.video.paths import TIFF_SUFFIXES, bytes_of, depth_twins, shown, source_name
 from everypoint.data.video.sizes import MAX_FRAMES, chosen_frames
@@ -161,8 +153,7 @@ class _Pages(_Decoded):
 
     def _raw(self, index: int) -> np.ndarray:
         file, page = self._pages[index]
-        image, orientation, alpha = self._stack(file).read(page.number, self._names[index])
-        return straightened(turned(image, orientation), alpha == tiff.PREMULTIPLIED)
+        return self._stack(file).read(page.number, self._names[index])
 
     def source_hash(self) -> str:
         return files_hash(list(self.files) or [self._entry.path])

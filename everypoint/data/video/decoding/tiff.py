@@ -1,8 +1,9 @@
-"""TIFF files with many pages, as microscopes and ImageJ write them: each page is a frame. tifffile reads them."""
+"""Read TIFF files with tifffile: single images, and the stacks of microscopes and ImageJ, whose pages are frames."""
 
 from __future__ import annotations
 
 import contextlib
+import io
 import itertools
 import math
 import mmap
@@ -11,20 +12,20 @@ import struct
 import threading
 from collections.abc import Iterator, Sequence
 from pathlib import Path, PureWindowsPath
-from typing import Any, BinaryIO, NamedTuple
+from typing import Any, NamedTuple
 from xml.etree import ElementTree as ET
 
 import numpy as np
 
 from everypoint.data.video.cache import cached_per_file, stamp_of
 from everypoint.data.video.decoding import ome
-from everypoint.data.video.decoding.pixels import MAX_PIXELS, check_pixels
+from everypoint.data.video.decoding.pixels import MAX_PIXELS, check_pixels, turned
 from everypoint.data.video.paths import TIFF_SUFFIXES, UNREADABLE, bytes_of, shown
 from everypoint.errors import InputError
 
 MAX_PAGES = 200_000  # a damaged file may have a ring of them
 MAX_XML_BYTES = 1 << 28
-PREMULTIPLIED, STRAIGHT = 1, 2  # kinds of alpha
+_PREMULTIPLIED, _STRAIGHT = 1, 2  # kinds of alpha
 _UNITS = {2: "in", 3: "cm"}  # of the resolution
 _WHITE_IS_ZERO, _BLACK_IS_ZERO, _RGB, _PALETTE, _YCBCR = 0, 1, 2, 3, 6  # photometric interpretations
 _JPEG = 6, 7  # compressions whose decoder converts YCbCr
@@ -56,20 +57,45 @@ class Stack:
         with open(path, "rb") as file:
             self._file = _tiff_file(mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ))
 
-    def read(self, number: int, name: str) -> tuple[np.ndarray, int, int]:
-        """A page as uint8 or uint16 [H, W, 1, 3 or 4], with its orientation and its kind of alpha."""
-        try:
-            with self._lock:
-                page = self._file.pages[number]
-                check_pixels(name, page.imagelength, page.imagewidth)
-                if page.size > 4 * MAX_PIXELS:
-                    raise ValueError(f"it has {page.size} samples")
-                samples = np.moveaxis(page.asarray(squeeze=False, maxworkers=1)[:, 0], 0, 2)
-                image = _as_shown(samples.reshape(page.imagelength, page.imagewidth, -1), page, name)
-                orientation = int(page.tags.valueof("Orientation", 1))
-        except _DAMAGED as error:
-            raise InputError(f"{name} cannot be decoded", shown(str(error)), UNREADABLE) from error
-        return image, orientation if orientation in range(1, 9) else 1, next(iter(page.extrasamples), 0)
+    def read(self, number: int, name: str) -> np.ndarray:
+        """A page as upright uint8 or uint16 [H, W, 1, 3 or 4], with straight alpha."""
+        with self._lock, _decoding(name):
+            return _decoded(self._file.pages[number], name)
+
+
+def is_tiff(data: bytes) -> bool:
+    """Whether a file with this start is a TIFF."""
+    return data.startswith((b"II", b"MM"))
+
+
+def first_page(data: bytes, name: str, *, as_labels: bool = False) -> np.ndarray:
+    """Like :meth:`Stack.read`, for a file in memory. ``as_labels``, a single channel keeps its type and its values."""
+    with _decoding(name):
+        return _decoded(_tiff_file(io.BytesIO(data)).pages.first, name, as_labels=as_labels)
+
+
+@contextlib.contextmanager
+def _decoding(name: str) -> Iterator[None]:
+    try:
+        yield
+    except _DAMAGED as error:
+        raise InputError(f"{name} cannot be decoded", shown(str(error)), UNREADABLE) from error
+
+
+def _decoded(page: Any, name: str, *, as_labels: bool = False) -> np.ndarray:
+    check_pixels(name, page.imagelength, page.imagewidth)
+    if not 0 < page.size <= 4 * MAX_PIXELS:
+        raise ValueError(f"it has {page.size} samples")
+    planes = page.asarray(squeeze=False, maxworkers=1)[:, 0]
+    image = np.moveaxis(planes, 0, 2).reshape(page.imagelength, page.imagewidth, -1)
+    if not (as_labels and image.shape[2] == 1 and page.photometric != _PALETTE):
+        image = _as_shown(image, page, name)
+    if image.shape[2] == 4 and page.extrasamples[:1] == (_PREMULTIPLIED,):
+        opaque, alpha = np.iinfo(image.dtype).max, image[..., 3:]
+        colours = image[..., :3] * (np.float32(opaque) / np.maximum(alpha, 1))
+        image = np.dstack([colours.round().clip(max=opaque).astype(image.dtype), alpha])
+    orientation = int(page.tags.valueof("Orientation", 1))
+    return turned(image, orientation if orientation in range(1, 9) else 1)
 
 
 def _as_shown(samples: np.ndarray, page: Any, name: str) -> np.ndarray:
@@ -81,6 +107,8 @@ def _as_shown(samples: np.ndarray, page: Any, name: str) -> np.ndarray:
         palette = page.colormap.T
         return (palette >> 8 if palette.max() > 255 else palette).astype(np.uint8)[samples[..., 0].astype(np.uint8)]
     image = samples << (16 - bits) if bits > 8 else samples.astype(np.uint8) * (255 // (2**bits - 1))
+    if kind == _BLACK_IS_ZERO and page.extrasamples in ((_PREMULTIPLIED,), (_STRAIGHT,)):
+        return image[..., [0, 0, 0, 1]]
     if kind in (_WHITE_IS_ZERO, _BLACK_IS_ZERO, _PALETTE):
         return ~image[..., :1] if kind == _WHITE_IS_ZERO and bits <= 8 else image[..., :1]
     if kind == _RGB or (kind == _YCBCR and page.compression in _JPEG):
@@ -221,17 +249,6 @@ def _numbers(header: Header) -> dict[str, int]:
     return {name: int(value) for name, value in header.fields.items() if re.fullmatch("[0-9]{1,9}", value)}
 
 
-def differs_from_plain_order(path: Path) -> bool:
-    """Whether the OME-XML of a file chooses other pages than its sizes alone would."""
-    pages, every = _all_pages(path), _pages_per_moment(header_of(path))
-    return _ome_layout(path) is not None and pages_of(path) != pages[:: 1 if len(pages) % every else every]
-
-
-def interleaves_ome(path: Path) -> bool:
-    """Whether this is an OME-TIFF with several pages per moment."""
-    return path.suffix.lower() in TIFF_SUFFIXES and (header := header_of(path)).ome and _pages_per_moment(header) > 1
-
-
 def files_of_series(path: Path) -> list[str]:
     """The names of the files over which an OME-TIFF is split in time; at most one for any other file."""
     with contextlib.suppress(InputError, OSError):
@@ -262,13 +279,6 @@ def header_of(path: Path) -> Header:
         lines = page.description.splitlines() if page.description.startswith("ImageJ=") else []
         return Header(dict(line.partition("=")[::2] for line in lines), False, (width, height), unit)
     return Header({})
-
-
-def alpha_of(file: BinaryIO) -> int:
-    """``PREMULTIPLIED`` or ``STRAIGHT`` if the first page declares its alpha; otherwise another number."""
-    with contextlib.suppress(*_DAMAGED):
-        return int(_tiff_file(file).pages.first.extrasamples[0])
-    return 0
 
 
 def _ome_layout(path: Path) -> ome.Layout | None:

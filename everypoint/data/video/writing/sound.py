@@ -46,8 +46,8 @@ def samples_of(sound: Sound) -> Iterator[np.ndarray]:
     """Pieces of the sound, int16 [N, 2] at 48 kHz. Only a limited process opens the user's file."""
     request = sound.stream.request({"sound": {"since": sound.start, "seconds": sound.seconds}})
     name = shown(sound.stream.path.name)
-    for _, data in request:
-        yield np.frombuffer(bytes(data), "<i2").reshape(-1, 2)
+    for message in request:
+        yield np.frombuffer(message["samples"], "<i2").reshape(-1, 2)
     if request.log.restarts:
         log.warning("the sound of %s ends where its clock restarts, since it would be out of step", name)
     elif request.log.errors or request.log.failure:

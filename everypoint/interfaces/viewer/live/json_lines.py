@@ -8,7 +8,7 @@ import threading
 from collections import deque
 from collections.abc import Callable
 
-from everypoint.data.video.decoding.feed import write_all
+from everypoint.base.host.system import write_all
 from everypoint.interfaces.viewer.live.base import Frame
 from everypoint.stream import Positions
 

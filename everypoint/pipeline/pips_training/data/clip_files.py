@@ -68,4 +68,4 @@ def read_table(folder: Path) -> np.ndarray:
 def read_frames(folder: Path, count: int) -> list[np.ndarray]:
     """Up to ``count`` frames, uint8 [H, W, 3] RGB, at the file's own size; fewer if the video is damaged or missing."""
     stream = Stream(folder / VIDEO, "mp4/mov", "h264", 0, 0, FPS, None, False, 1.0, False, False)
-    return [frame.copy() for frame in FrameStream(stream, count=count)]
+    return list(FrameStream(stream, count=count))

@@ -1,6 +1,7 @@
 """A worker's results, notes, errors and warnings reach its parent, and it ends with the parent."""
 
 import contextlib
+import itertools
 import logging
 import os
 import subprocess
@@ -35,6 +36,12 @@ class Served:
             self.notify(number)
         return "all"
 
+    def endless(self):
+        yield from ([number, memoryview(b"ab")] for number in itertools.count())
+
+    def lines(self):
+        yield from sys.stdin
+
     def refuse(self):
         raise InputError("it is broken", "very")
 
@@ -59,6 +66,17 @@ def test_calls_give_results_notes_and_errors(tmp_path, caplog):
             worker.call("unknown")
         assert "AttributeError" in caplog.messages[-1]
     assert not tmp_path.exists()
+
+
+def test_a_generator_is_cancelled_and_reads_what_it_is_fed():
+    with contextlib.closing(Worker(TARGET, {}, has_stdin=True)) as worker:
+        for count in (3, 1):
+            with contextlib.closing(worker.iterate("endless")) as items:
+                assert list(itertools.islice(items, count)) == [[number, bytearray(b"ab")] for number in range(count)]
+        lines = worker.iterate("lines")
+        for data in (b"one\nt", b"wo", b""):
+            worker.feed(data)
+        assert list(lines) == ["one\n", "two"]
 
 
 def test_closing_ends_the_call_of_another_thread():

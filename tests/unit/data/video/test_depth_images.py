@@ -5,7 +5,7 @@ import numpy as np
 import pytest
 
 from everypoint.data.video.decoding.decode import read_frames
-from everypoint.data.video.paths import image_files, reordered
+from everypoint.data.video.paths import image_files
 from everypoint.data.video.sources.discover import discover, only_entry
 from everypoint.pipeline.plan.make import make_plan
 from tests.unit.data.video.sources.test_folders import AS_IS, files, found
@@ -37,14 +37,12 @@ def test_depth_with_the_names_of_the_frames(frame, suffix, depth, tmp_path):
     cv2.imwrite(str(tmp_path / f"4{suffix}"), depth)  # the sensor has recorded one more
     assert [file.name for file in image_files(tmp_path)] == [f"{t}.jpg" for t in range(4)]
     assert f"0{suffix} and 4 more" in read_frames(only_entry(tmp_path), AS_IS)[1].warnings[0]
-    assert reordered(tmp_path)  # results that were made from the depth are outdated
 
 
 @pytest.mark.parametrize("preview", [np.dstack([GREY] * 3), COLOUR], ids=["microscope", "thermal camera"])
 def test_the_original_of_a_preview_stays_the_video(preview, tmp_path):
     series(series(tmp_path, "{}.jpg", preview), "{}.tif", np.tile(DEEP, (4, 4)))
     assert {file.suffix for file in image_files(tmp_path)} == {".tif"}
-    assert not reordered(tmp_path)
 
 
 @pytest.mark.parametrize(

@@ -239,22 +239,42 @@ def test_a_decoder_that_hangs_is_ended(tmp_path, monkeypatch):
 def test_a_decoder_that_dies_gives_no_shortened_video(tmp_path):
     frames = iter(reader := frame_stream.FrameStream(ffmpeg.probe(encode(tmp_path / "a.mkv", pattern(200, 64, 64)))))
     next(frames)
-    reader.start().worker.process.kill()
+    reader.request.worker.process.kill()
     with pytest.raises(InputError, match="crashed or was killed"):
         list(frames)
     assert len(read(tmp_path / "a.mkv")[0]) == 200
 
 
 @pytest.mark.slow
-def test_leaving_early_ends_the_worker_and_an_idle_one_ends_by_itself(tmp_path, monkeypatch):
-    stream = ffmpeg.probe(encode(tmp_path / "a.mkv", pattern(200, 64, 64)))
-    frames = iter(reader := frame_stream.FrameStream(stream))
+def test_a_worker_serves_the_next_reader_after_one_has_left_early_and_ends_when_idle(tmp_path, monkeypatch):
+    monkeypatch.setattr(process, "CANCEL_SECONDS", 20)
+    stream = ffmpeg.probe(encode(tmp_path / "a.mkv", whole := pattern(200, 64, 64)))
+    frames = iter(first := frame_stream.FrameStream(stream))
     next(frames)
     frames.close()
-    assert reader.start().worker.process.poll() is not None
-    list(reader := frame_stream.FrameStream(stream, count=2))
+    np.testing.assert_array_equal(list(reader := frame_stream.FrameStream(stream, 5, count=2)), whole[5:7])
+    assert reader.request.worker is first.request.worker
     monkeypatch.setattr(process, "IDLE_SECONDS", 0)
-    reader.start().worker.process.wait(20)
+    reader.request.worker.process.wait(20)
+
+
+@pytest.mark.slow
+def test_a_fork_that_drops_a_reader_does_not_disturb_its_parent(tmp_path):
+    frames = iter(frame_stream.FrameStream(ffmpeg.probe(encode(tmp_path / "a.mkv", whole := pattern(200, 64, 64)))))
+    next(frames)
+    if (child := os.fork()) == 0:
+        try:
+            frames.close()
+        finally:
+            os._exit(0)
+    os.waitpid(child, 0)
+    np.testing.assert_array_equal(list(frames), whole[1:])
+
+
+def test_tags_need_not_be_unicode(tmp_path):
+    path = encode(tmp_path / "a.avi", pattern(3), "-c:v", "mjpeg", "-metadata", "title=Grosse")
+    path.write_bytes(path.read_bytes().replace(b"Grosse", "Größen".encode("latin-1")))
+    assert len(read(path)[0]) == 3
 
 
 def test_the_worker_cannot_write_files_or_take_all_memory(tmp_path):

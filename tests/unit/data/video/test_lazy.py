@@ -3,6 +3,7 @@
 import contextlib
 import copy
 import gc
+import math
 import subprocess
 import sys
 import weakref
@@ -127,7 +128,7 @@ def test_old_frames_and_the_decoder_are_freed_without_the_garbage_collector(clip
         assert sum(frame() is not None for frame in seen) <= 40
         del lazy
         assert seen[-1]() is None
-        assert started[0].start().worker.process.poll() is not None
+        assert started[0].request.worker.idle_since < math.inf  # it no longer decodes
     finally:
         gc.enable()
 

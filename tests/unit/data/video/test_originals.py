@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import subprocess
-import threading
 
 import numpy as np
 import pytest
@@ -11,9 +10,8 @@ from imageio_ffmpeg import get_ffmpeg_exe
 
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.decoding.decode import read_frames
-from everypoint.data.video.originals import originals_of, started
+from everypoint.data.video.originals import originals_of
 from everypoint.data.video.sources.discover import discover
-from everypoint.errors import InputError
 
 LUMA = np.array([0.299, 0.587, 0.114])
 
@@ -35,33 +33,3 @@ def test_any_frames_in_use_are_read_again(tmp_path, name):
             assert apart.min(1).max() < 2
             if exact:  # only ffmpeg converts colours roughly
                 np.testing.assert_array_equal(frames, whole[3::2][numbers])
-
-
-def counting(log, fails=False):
-    """Originals whose frame t is [t]. They note what they are asked for, and when they end."""
-
-    def originals(numbers):
-        log.append((list(numbers), threading.current_thread() is threading.main_thread()))
-        try:
-            if fails:
-                raise InputError("it is gone")
-            yield from (np.array([t]) for t in numbers)
-        finally:
-            log.append("ended")
-
-    return originals
-
-
-def test_a_started_reading_serves_the_first_call_and_ends_with_the_block():
-    log = []
-    with started(counting(log), 6) as read:
-        assert np.ravel(list(read([1, 3]))).tolist() == [1, 3]
-        assert np.ravel(list(read([0, 5]))).tolist() == [0, 5]
-    assert log == [(list(range(6)), False), ([0, 5], True), "ended", "ended"]
-
-
-def test_errors_of_a_started_reading_reach_its_reader_alone():
-    with started(counting([], fails=True), 6):
-        pass
-    with started(counting([], fails=True), 6) as read, pytest.raises(InputError, match="it is gone"):
-        list(read([2]))

@@ -228,7 +228,7 @@ def test_indices_are_those_of_a_sequence(tmp_path):
 def test_closing_ends_ffmpeg_and_whoever_waits(tmp_path):
     video = Reader(entry(encode(tmp_path / "a.mp4", moving(400), *H264)), FramesOptions(), SMALL)
     video[0]
-    child = video._source._run.start().worker
+    child = video._source._run.request.worker
     video.close()
     child.process.wait(10)
     with pytest.raises(ValueError, match="closed"):
@@ -242,7 +242,6 @@ def test_what_cannot_be_opened_is_said_at_once(tmp_path, monkeypatch):
     with pytest.raises(InputError, match="start 50"):
         Reader(entry(path), FramesOptions(start=50))
     monkeypatch.setattr("everypoint.data.video.decoding.decode.MAX_FRAMES", 10)
-    monkeypatch.setattr(reader, "MAX_FRAMES", 10)
     with pytest.raises(ResourceError, match="more than 10 frames"):
         Reader(entry(path), FramesOptions())
 

@@ -32,8 +32,8 @@ def read(path, stride=1, **listed):
 @pytest.mark.parametrize("name", ["h264.mp4", *(pytest.param(name, marks=pytest.mark.slow) for name in [*CODECS][1:])])
 def test_a_seek_gives_the_frames_of_a_full_decode(tmp_path, monkeypatch, name):
     path = encode(tmp_path / name, pattern(100, 64, 64), *CODECS[name].split(), "-pix_fmt", "yuv420p")
-    (whole, about, *_), skipped, start_decoder = read(path), [], FrameStream.start
-    monkeypatch.setattr(FrameStream, "start", lambda self: skipped.append(self.first) or start_decoder(self))
+    (whole, about, *_), skipped, start_decoder = read(path), [], FrameStream.__iter__
+    monkeypatch.setattr(FrameStream, "__iter__", lambda self: skipped.append(self.first) or start_decoder(self))
     monkeypatch.setattr(identity, "sha256_of", None)
     for start, end, stride in (0, 5, 1), (47, 62, 3), (60, 64, 1), (93, 100, 1):
         frames, meta, entry, options = read(path, stride, start=start, end=end)

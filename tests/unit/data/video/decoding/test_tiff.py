@@ -10,7 +10,7 @@ from PIL import Image
 
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.decoding.decode import read_frames
-from everypoint.data.video.decoding.images import channels, to_rgb8
+from everypoint.data.video.decoding.images import to_rgb8
 from everypoint.data.video.decoding.tiff import is_stack, pages_of
 from everypoint.data.video.reader import Reader
 from everypoint.data.video.sizes import Size, source_sizes
@@ -72,7 +72,8 @@ LAYOUTS = {
 @pytest.mark.parametrize("layout", LAYOUTS)
 def test_pages_look_as_opencv_shows_them(tmp_path, layout):
     tifffile.imwrite(path := tmp_path / "a.tif", LAYOUTS[layout][0], **LAYOUTS[layout][1])
-    expected = [to_rgb8(channels(page, "")) for page in cv2.imreadmulti(str(path), flags=cv2.IMREAD_UNCHANGED)[1]]
+    pages = map(np.atleast_3d, cv2.imreadmulti(str(path), flags=cv2.IMREAD_UNCHANGED)[1])
+    expected = [to_rgb8(np.dstack([page[..., 2::-1], page[..., 3:]])) for page in pages]
     np.testing.assert_array_equal(read_frames(entry(path), AS_IS)[0], expected)
 
 
