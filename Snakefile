@@ -6,6 +6,9 @@
 
 import everypoint.pipeline.jobs.startup
 from everypoint.pipeline.plan.snakefile import finish_rules, load_plan, start_run
+from snakemake.utils import min_version
+
+min_version("9.27")
 
 # plan: the videos and presets of workflow_config.yaml. needs: the time, memory and GPUs of each job.
 # state: which results are current. This also sets the path variable <results>.
@@ -27,14 +30,16 @@ else:
     include: "rules/evidence.smk"
     include: "rules/track.smk"
     include: "rules/report.smk"
-    include: "rules/restore.smk"
+
+    if state.may_restore:
+
+        include: "rules/restore.smk"
 
     TARGETS = [
         "<results>/report.html",
         "<results>/metrics.csv",
         "<results>/report/summary.json",
         *plan.tables(),
-        *map(products_of, plan.videos.entries),
     ]
 
 

@@ -5,6 +5,7 @@ import re
 
 from everypoint.pipeline.plan.partial import partial as partial_report
 from everypoint.pipeline.plan.resources.placement import Placement
+from everypoint.pipeline.plan.rule_names import with_signature
 
 
 wildcard_constraints:
@@ -18,13 +19,14 @@ wildcard_constraints:
 placement = Placement(workflow, needs)
 
 
-def products_of(video):
-    """The input function for everything of one video that the report shows."""
+def products_of(video, outdated=False):
+    """The input function for everything of one video that the report shows, or only for what a job must make."""
 
     def products(wildcards):
         if not state.has_shots(video):  # Snakemake asks again when the shots are known
             checkpoints.shots.get(video=video)
-        return plan.products(plan.videos.parts(video))
+        found = plan.products(plan.videos.parts(video))
+        return state.outdated(found) if outdated else found
 
     return products
 
@@ -35,6 +37,7 @@ def inputs_of(stage, besides=()):
     It also tells Snakemake whether the result is current; see everypoint/pipeline/plan/state.py.
     """
 
+    @with_signature
     def inputs(wildcards):
         declared = plan.inputs_of(stage, wildcards)
         others = {name: path for name, path in declared.items() if name not in besides}
@@ -44,10 +47,14 @@ def inputs_of(stage, besides=()):
 
 
 def params_of(stage):
-    """The parameters of a stage's rule: its options, and the key of its result."""
+    """The parameters of a stage's rule: its arguments, with the key of its result. A dry run reads no file for them."""
 
-    def keyed(wildcards):
+    @with_signature
+    def arguments(wildcards):
+        if workflow.dryrun:
+            return {}
         networks = needs.networks(wildcards) if stage == "long_tracks" else {}
-        return state.keyed(stage, wildcards, networks.values())
+        keyed = state.keyed(stage, wildcards, networks.values())
+        return plan.arguments(stage, wildcards) | {"keyed": keyed}
 
-    return plan.params(stage) | {"keyed": keyed}
+    return {"arguments": arguments}

@@ -94,7 +94,7 @@ use rule stage as evaluate with:
 rule report:
     """One page and one table for all videos."""
     input:
-        [products_of(video) for video in plan.videos.entries],
+        [products_of(video, outdated=True) for video in plan.videos.entries],
         state.report_trigger,
     output:
         page=report(

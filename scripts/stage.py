@@ -8,6 +8,7 @@ import importlib
 from everypoint.pipeline.jobs import job
 
 snakemake.rule = snakemake.config["runtime"]["rules"][snakemake.rule]  # an importing workflow may have renamed it
+snakemake.params = snakemake.params.get("arguments", {}) | dict(snakemake.params.items())
 name = snakemake.rule.removesuffix("_part")
 key = snakemake.wildcards.get("key", snakemake.wildcards.get("preset"))
 runtime = snakemake.config["runtime"]["options"].get(name, {}).get(key, {})

@@ -21,7 +21,7 @@ pytestmark = pytest.mark.slurm
 
 @pytest.fixture(scope="module")
 def three(workspace):
-    """Three videos through best with ``device: auto``, and the same on this machine alone."""
+    """Three videos through a model with ``device: auto``, and the same on this machine alone."""
     folder, local = (workspace(methods=["motion-model"], overrides=overrides(100)) for _ in range(2))
     for name in VIDEOS:
         add_scene(folder.videos, name, frames=4, truth=name == "alpha")
@@ -255,7 +255,28 @@ def test_the_driver_dies_and_its_job_lives_on(alone, expected):
     assert sha256(alone.tracks("alpha", "motion-model")) == expected["alpha"]
     assert all("JobState=COMPLETED" in alone.cluster.shown(job) for job in (old, new))
     log = (alone.results / "alpha" / "logs" / "optimize.motion-model.log").read_text()
-    assert "done by the process that this one has waited for" in log
+    assert "restored from" in log
+
+
+def test_two_drivers_on_one_store_fit_once_although_a_job_is_preempted(workspace, alone, expected):
+    """The second driver's job waits for the key, and then takes the model from the store."""
+    alone.configure(**alone.config, store=str(alone.folder / "shared"), device="cpu")
+    other, cluster = workspace(alone), alone.cluster
+    alone.submit("--slurm-partition-config", "spare.yaml")
+    number = alone.job("optimize alpha motion-model")
+    alone.until(lambda: alone.is_optimising("alpha"), "the optimisation to be at work")
+    node = cluster.call("squeue", "-h", "-j", number, "-o", "%N").strip()
+    cluster.call("sbatch", "-p", "urgent", "-w", node, "--exclusive", "-o", "/dev/null", "--wrap", "true")
+    alone.until(lambda: alone.resumed_after("alpha"), "its second life")
+    os.kill(script := script_of(alone, number), signal.SIGSTOP)  # it shall not be done before the other has begun
+    other.submit()
+    other.until(lambda: "another job is computing" in other.logs(), "the second job to wait")
+    os.kill(script, signal.SIGCONT)
+    for folder in (alone, other):
+        folder.succeeded()
+        assert sha256(folder.tracks("alpha", "motion-model")) == expected["alpha"]
+    assert "restored from" in log_text(other.results / "alpha/logs/optimize.motion-model.log")
+    assert len(list(alone.folder.glob("shared/keys/optimize/*/model.pt"))) == 1
 
 
 def test_interrupt_cancels_and_terminate_lets_finish(alone, expected):

@@ -21,8 +21,10 @@ def test_windows_run_side_by_side_and_a_killed_one_runs_again_alone(workspace):
     names = [f"window clip motion-model {n}of2" for n in (1, 2)]
     jobs = [folder.job(name) for name in names]
     folder.until(lambda: set(jobs) <= {job for job, *_ in folder.cluster.jobs("running")}, "both windows to run")
-    unfinished = folder.results / "clip/window/motion-model/2of2.unfinished"
-    folder.until(lambda: any(unfinished.rglob("checkpoint-*.json")), "the second window to be trained")
+    unfinished = folder.results / "clip/window/motion-model"
+    folder.until(
+        lambda: any(unfinished.glob("unfinished-*-2of2/**/checkpoint-*.json")), "the second window to be trained"
+    )
     kill_script(folder, jobs[1])
     run = folder.wait()
     assert run.code == 0, folder.told()

@@ -1,7 +1,5 @@
 """Another workflow imports ours as a module, in the layout of snakedeploy."""
 
-import base64
-
 import pytest
 import yaml
 
@@ -54,7 +52,7 @@ def test_renamed_rules_run_beside_foreign_ones_that_have_our_names(workflow):
     assert workflow.finished(*null).rules == [*(f"ep_{rule}" for rule in ours), "frames"]
     for name in ("long_tracks.npz", "tracks.npz"):
         next(workflow.folder.rglob(name)).unlink()
-    assert workflow.finished("-n", "ep_all", *null).rules == ["ep_all", "ep_report", "ep_tracks"]
+    assert workflow.finished("-n", "ep_all", *null).rules == ["ep_all", "ep_report", "ep_restore_tracks"]
 
 
 @pytest.mark.parametrize(
@@ -120,16 +118,3 @@ def test_an_import_leaves_target_records_resources_and_environment_alone(own, te
     assert sorted(path.name for path in own.results.iterdir()) == ["given.txt", "mine.txt"]
     own.snakefile.write_text(OWN_RULE)
     assert own.finished(*flags).jobs == []
-
-
-def test_the_record_that_an_earlier_release_wrote_for_a_foreign_rule_counts(own):
-    own.finished()
-    (native,) = own.folder.glob(".snakemake/metadata/*")
-    legacy = own.results / ".records" / "made" / base64.urlsafe_b64encode(b"mine.txt").decode()
-    legacy.parent.mkdir(parents=True)
-    legacy.write_text(native.read_text().replace("results/", ""))
-    native.unlink()
-    own.snakefile.write_text(OWN_RULE + IMPORT)
-    assert own.finished().jobs == []
-    assert own.finished("--config", "threshold=2").jobs == ["mine"]
-    assert (legacy.exists(), native.exists()) == (False, True)

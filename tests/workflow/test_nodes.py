@@ -12,7 +12,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from everypoint.pipeline.plan.patches.launch.signals import terminate_script
+from everypoint.pipeline.plan.cluster.signals import terminate_script
 from tests.fakes.slurm import install
 from tests.workflow.conftest import ROOT, add_scene, kill
 
@@ -63,7 +63,7 @@ def test_a_run_needs_no_home_and_its_scripts_name_no_class_of_one_version_of_pyt
         for node in ast.walk(ast.parse(script.read_text())):
             if isinstance(node, ast.Call) and ast.unparse(node.func) == "pickle.loads":
                 ModuleLister(node.args[0].value, packages).load()
-    assert packages - {"builtins", "collections"} == {"everypoint", "snakemake"}
+    assert packages - {"builtins", "collections", "pkgutil"} == {"everypoint", "snakemake"}
 
 
 def test_a_job_whose_python_cannot_start_is_explained_by_its_output(work, tmp_path):

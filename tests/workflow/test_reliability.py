@@ -67,7 +67,7 @@ def test_new_times_alone_run_nothing(workflow):
 
 
 def test_a_damaged_file_is_made_again(workflow):
-    """The stage that reads it refuses it; the next run makes it again, and what follows."""
+    """The stage that reads it refuses it; the next run restores it."""
     (damaged,) = workflow.results.glob("scene/flow/*/1of1/*.npy")
     content = bytearray(damaged.read_bytes())
     content[len(content) // 2] ^= 1
@@ -75,7 +75,7 @@ def test_a_damaged_file_is_made_again(workflow):
     run = workflow.run("--forcerun", "matches")
     assert run.code == 1
     assert ".damaged, so run again to make a new one" in run.output
-    assert {"flow", "matches"} <= set(workflow.finished().rules)
+    assert {"restore_flow", "matches"} <= set(workflow.finished("--forcerun", "matches").rules)
     assert sha256(workflow.tracks("scene", METHOD)) == workflow.expected
 
 

@@ -50,7 +50,7 @@ def test_the_tracks_are_the_same(workflow):
 
 def test_the_parts_are_gone_and_the_whole_is_there(workflow):
     (features,) = (workflow.results / "scene" / "features").iterdir()
-    assert sorted(path.name for path in features.iterdir()) == ["features.json", "features.npy"]
+    assert sorted(path.name for path in features.rglob("features.*")) == ["features.json", "features.npy"]
 
 
 def test_nothing_is_left_to_do(workflow):

@@ -3,7 +3,7 @@
 Before it takes a node away, SLURM sends SIGTERM and waits for a while. A job that ends within that while counts as
 failed, although nothing was wrong with it, and would use up one of its tries. So it asks for its place in the queue
 itself; the driver sees it pending again under the same number. A training does the same shortly before its time limit.
-The signal usually comes from Snakemake: see :mod:`everypoint.pipeline.plan.patches.launch.signals`.
+The signal usually comes from Snakemake: see :mod:`everypoint.pipeline.plan.cluster.signals`.
 """
 
 from __future__ import annotations

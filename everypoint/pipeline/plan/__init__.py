@@ -4,8 +4,8 @@ Planning loads no torch and decodes nothing. Only ``in_process`` and ``alone`` r
 
 lists/       lists of clips
 resources/   requests for time, memory and GPUs
-cluster/     submits, polls and cancels SLURM's jobs
+cluster/     all workarounds for SLURM and its plug-in
 shards/      plans a run with many clips per job
 display/     shows how far a run is
-patches/     replaces parts of Snakemake, and keeps finished results
+patches/     changes how Snakemake starts jobs
 """

@@ -102,6 +102,23 @@ def job_variables() -> dict[str, str]:
     return {name: value for name, value in variables.items() if name not in os.environ}
 
 
+def is_local(workflow: Any) -> bool:
+    """Whether this is the driver of jobs on its own machine. Any other executor needs ``--jobs``."""
+    return bool(workflow.is_main_process and workflow.resource_settings.nodes is None)
+
+
+def use_this_machine(workflow: Any) -> None:
+    """Let a local run use all cores, and one GPU job at a time, unless the user has set these limits.
+
+    In ``profiles/default``, they would also apply on top of a site's profile, and so limit a whole cluster.
+    """
+    if is_local(workflow) and workflow.resource_settings.cores is None:
+        workflow.resource_settings.cores = system.processors()
+        workflow.register_resource("_cores", workflow.resource_settings.cores)
+    if is_local(workflow) and "gpu" not in workflow.global_resources:
+        workflow.register_resource("gpu", 1)
+
+
 def share_memory(workflow: Any, resource: str = "mem_mb") -> bool:
     """Let jobs on this machine wait for one another where their memory would not suffice for all of them.
 

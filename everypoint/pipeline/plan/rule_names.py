@@ -2,12 +2,19 @@
 
 from __future__ import annotations
 
+import inspect
 from collections.abc import Callable, Iterable
 from typing import Any
 
 RESTORE = "restore_"  # precedes the name of a stage in that of the rule that copies its results from the store
 
 _ours: dict[str, str] = {}  # by the name in the running workflow
+
+
+def with_signature(function: Any) -> Any:
+    """Store the signature of a rule's function in it. Snakemake would derive it several times per job."""
+    function.__signature__ = inspect.signature(function)
+    return function
 
 
 def register_rules(names: Iterable[str], renamed: Callable[[str], str | None]) -> dict[str, str]:

@@ -21,11 +21,10 @@ from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.user import Config
 from everypoint.config.variants import Run
 from everypoint.pipeline.jobs import costs
-from everypoint.pipeline.jobs.expected_files import ExpectedFiles
 from everypoint.pipeline.plan.preset_jobs import recipe_of
 from everypoint.pipeline.plan.videos import Videos
 from everypoint.pipeline.stages.framework.declaration import Frames, Input, Role, Step, stage_named
-from everypoint.pipeline.stages.framework.expected_source import ExpectedSource
+from everypoint.pipeline.stages.framework.expected_files import ExpectedFiles
 from everypoint.pipeline.stages.framework.job import Job, Recipe
 from everypoint.pipeline.stages.framework.keyed import KeyedResult
 from everypoint.pipeline.stages.framework.keys import Keys, has_optional_weights, weight_file, weights_of
@@ -241,18 +240,15 @@ class Rules:
             files, frames = source_files(entry), step.config.frames
             content, snapshot = videos.content(*files), videos.snapshot(*files)
             has_end = bool(frames.max_frames or frames.end_time)
-            expected.append(ExpectedSource(files, content, videos.cache, snapshot, has_end))
+            expected.append(ExpectedFiles(files, content, videos.cache, snapshot, has_end))
         return expected
 
     # ------------------------------------------------------------------------------------------------- rules
 
-    def params(self, stage: str) -> dict[str, Any]:
-        """The parameters of a stage's rule."""
-
-        def of_wildcards(value: Callable[[Step], Any]) -> Callable[[Any], Any]:
-            return lambda wildcards: value(self.step(stage, wildcards))
-
-        return {name: of_wildcards(of) for name, of in stage_named(stage).parameters.items()}
+    def arguments(self, stage: str, wildcards: Any) -> dict[str, Any]:
+        """The arguments of a job's stage that are no files."""
+        step = self.step(stage, wildcards)
+        return {name: value(step) for name, value in step.stage.parameters.items()}
 
     def inputs_of(self, stage: str, wildcards: Any) -> dict[str, Any]:
         """The input files of a job, by the arguments of its stage."""

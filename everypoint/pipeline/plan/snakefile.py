@@ -8,6 +8,8 @@ from everypoint.config.shards import has_shards
 from everypoint.data.assets.datasets import downloads_allowed
 from everypoint.pipeline.plan import changes, driver, flags, frozen, settings
 from everypoint.pipeline.plan.advice import advise, recommend_shards
+from everypoint.pipeline.plan.cluster.requests import fit_requests
+from everypoint.pipeline.plan.cluster.retries import RetryPolicy
 from everypoint.pipeline.plan.display import announce
 from everypoint.pipeline.plan.display.closing import closing_summary
 from everypoint.pipeline.plan.make import CACHE
@@ -15,12 +17,8 @@ from everypoint.pipeline.plan.patches.apptainer import use_image
 from everypoint.pipeline.plan.patches.forks import fork_jobs
 from everypoint.pipeline.plan.patches.handlers import before_the_first_job
 from everypoint.pipeline.plan.patches.importing import restore_default_target, share_memory_among_our_jobs
-from everypoint.pipeline.plan.patches.invocation import command_line, runs_jobs
-from everypoint.pipeline.plan.patches.profiles import apply_site_profile
-from everypoint.pipeline.plan.patches.requests import fit_requests
-from everypoint.pipeline.plan.patches.retries import RetryPolicy
+from everypoint.pipeline.plan.patches.invocation import command_line, find_files_of_profiles, runs_jobs
 from everypoint.pipeline.plan.patches.scripts import start_from_any_folder
-from everypoint.pipeline.plan.patches.tested import require_tested_snakemake
 from everypoint.pipeline.plan.plan import RULES, Plan
 from everypoint.pipeline.plan.resources.estimate import warn_of_disk
 from everypoint.pipeline.plan.resources.needs import Needs
@@ -37,14 +35,14 @@ _started: list[Any] = []  # the workflows of this process that have been prepare
 
 def load_plan(workflow: Any) -> tuple[Plan, Needs, State]:
     """Read the configuration; returns the plan, its resources and its state. Jobs on a cluster call this too."""
-    require_tested_snakemake()
     is_module = not workflow.modifier.is_main_snakefile()
-    apply_site_profile(workflow)
+    find_files_of_profiles()
     start_from_any_folder()
     fit_requests()
     closing_summary.listen()
     if not is_module:
         driver.set_up_threads()
+        driver.use_this_machine(workflow)
         driver.share_memory(workflow)
     run = frozen.frozen_run(workflow)
     keys, source = (run.keys, run.source) if run else settings.read_keys(workflow)
@@ -66,6 +64,7 @@ def load_plan(workflow: Any) -> tuple[Plan, Needs, State]:
     is_first = settings.is_first_import(workflow, keys)
     with downloads_allowed(runs_jobs()):
         needs = needs_of(workflow, plan, source) if sharded else Needs(plan, lambda: not is_for_a_cluster(workflow))
+    needs.is_local = driver.is_local(workflow)
     if is_first and not sharded:
         if workflow.is_main_process:
             recommend_shards(plan)  # now, because Snakemake will take minutes to plan so many

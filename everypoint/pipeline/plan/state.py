@@ -11,7 +11,7 @@ import contextlib
 import dataclasses
 import functools
 import os
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -25,6 +25,7 @@ from everypoint.pipeline.plan import changes
 from everypoint.pipeline.plan.make import CACHE
 from everypoint.pipeline.plan.migration import EARLIER, Migration
 from everypoint.pipeline.plan.plan import Plan
+from everypoint.pipeline.plan.results import SOURCES
 from everypoint.pipeline.plan.rule_names import RESTORE, has_rule, our_name
 from everypoint.pipeline.plan.rules import Output
 from everypoint.pipeline.stages.framework.keyed import KeyedResult
@@ -86,6 +87,8 @@ class State:
         self._verdicts: dict[tuple[str, str], Verdict] = {}
         self._store_has_stage = functools.cache(lambda stage: plan.store.folder(stage).is_dir())
         self._is_registered = False
+        # Otherwise the Snakefile omits the rules restore_STAGE, which slow the planning of a first run.
+        self.may_restore = plan.store.root.exists() or Path(plan.results, SOURCES).exists()
 
     @functools.cached_property
     def request(self) -> Request:
@@ -105,14 +108,24 @@ class State:
             return {"state": NEVER}
         verdict = self.verdict(output)
         is_named = bool(request.named) and _is_among(output, request.named)
-        may_restore = not (request.describes or request.selects_rules) and has_rule(RESTORE + stage)
+        may_restore = (
+            self.may_restore and has_rule(RESTORE + stage) and not (request.describes or request.selects_rules)
+        )
         is_needed = request.describes or is_named or not verdict.is_current
         if not is_needed or restoring != (verdict.is_stored and may_restore):
             return {"state": NEVER}
         return {"state": self._newer_than(output.paths)} if verdict.has_files and not verdict.is_valid else {}
 
+    def outdated(self, products: list[Result]) -> Sequence[str]:
+        """One output of each job that these products need. Snakemake then spends no time on the other files."""
+        if self.request.describes or self.request.named or not self._workflow.is_main_process:
+            return products
+        outputs = {file.job: self.plan.output(file.stage, file) for file in products}.values()
+        jobs = (output for output in outputs if not self.verdict(output).is_current)
+        return [min(output.paths, key=os.path.exists) for output in jobs]  # a missing one, if there is any
+
     def report_trigger(self, wildcards: Any = None) -> list[str]:
-        """The same for the report."""
+        """The further input of the report's job."""
         if not self._workflow.is_main_process:
             return []
         plan, request = self.plan, self.request

@@ -3,13 +3,11 @@
 
 from everypoint.interfaces.commands.check.order import Order
 from everypoint.pipeline.plan.files import workflow_folder
-from everypoint.pipeline.plan.patches.requests import fit_requests
-from everypoint.pipeline.plan.patches.retries import RetryPolicy
+from everypoint.pipeline.plan.cluster.requests import fit_requests
+from everypoint.pipeline.plan.cluster.retries import RetryPolicy
 from everypoint.pipeline.plan.patches.scripts import start_from_any_folder
-from everypoint.pipeline.plan.patches.tested import require_tested_snakemake
 from everypoint.pipeline.plan.rule_names import register_rules
 
-require_tested_snakemake()
 start_from_any_folder()
 fit_requests()
 order = Order.load()

@@ -12,9 +12,9 @@ from pathlib import Path
 
 from everypoint.errors import ConfigError, MissingPackageError
 from everypoint.pipeline.plan.cluster.messages import one_line
+from everypoint.pipeline.plan.cluster.partitions import Partitions
+from everypoint.pipeline.plan.cluster.plugin import PLUG_IN
 from everypoint.pipeline.plan.files import workflow_folder
-from everypoint.pipeline.plan.patches.partitions import Partitions
-from everypoint.pipeline.plan.patches.slurm import PLUG_IN
 
 
 @dataclass(frozen=True)

@@ -13,7 +13,7 @@ from everypoint.base.artifacts import atomic
 from everypoint.errors import ConfigError
 from everypoint.interfaces.commands.check.profile import Profile, environment_with, error_in
 from everypoint.pipeline.jobs.gpu_requests import requested_gpus
-from everypoint.pipeline.plan.patches.partitions import Partitions, partitions_of_run
+from everypoint.pipeline.plan.cluster.partitions import Partitions, partitions_of_run
 
 VARIABLE = "EVERYPOINT_SURVEY"  # names the file that the dry run writes
 

@@ -1,5 +1,9 @@
-"""How the driver deals with SLURM, around Snakemake's plug-in. It never waits without a word, and leaves no job behind.
+"""All workarounds for Snakemake 9.27 on SLURM, and for its plug-in. Each module names the faults that it corrects.
 
-A ``session`` attaches itself to the plug-in's executor. Its ``submitter`` handles what ``sbatch`` refuses, and its
-``monitor`` follows the queue. ``clients`` runs SLURM's commands, and ``messages`` names the setting behind an error.
+plugin       attaches the others to the plug-in, also under a user's profile with ``executor: slurm``
+requests     fits GPUs, memory and time to the site and its ``partitions``
+session      ends a run without leaving jobs; its ``submitter`` handles ``sbatch``, and its ``monitor`` the queue
+retries      repeats only the jobs that may succeed
+signals      passes SLURM's SIGTERM on to a job
+clients      runs SLURM's commands, and ``messages`` names the setting behind an error
 """

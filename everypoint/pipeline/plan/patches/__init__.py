@@ -1,1 +1,4 @@
-"""What works around Snakemake and its SLURM plug-in. ``tested`` names the releases that this is known to fit."""
+"""Uses private parts of Snakemake to start jobs. Each module names what Snakemake does without it.
+
+No result depends on them. Those for SLURM are in :mod:`everypoint.pipeline.plan.cluster`.
+"""

@@ -18,9 +18,9 @@ from snakemake.benchmark import BenchmarkRecord, benchmarked
 from snakemake.script import PythonScript
 
 from everypoint.pipeline.jobs.forkserver import THREADS, ForkServer
+from everypoint.pipeline.plan.cluster.signals import forwarding, terminate
 from everypoint.pipeline.plan.driver import job_variables
-from everypoint.pipeline.plan.patches.launch.failed_starts import job_stderr
-from everypoint.pipeline.plan.patches.launch.signals import forwarding, terminate
+from everypoint.pipeline.plan.patches.failed_starts import job_stderr
 from everypoint.pipeline.plan.rule_names import our_name
 from everypoint.pipeline.stages.framework.registry import all_stages
 
@@ -49,7 +49,7 @@ def fork_jobs() -> None:
             return
         stage = all_stages().get(rule.removesuffix("_part"))
         modules = [*OF_ALL, *(stage.imports if stage else ())]
-        if rule == "tracks" and script.params.options.get("features"):
+        if rule == "tracks" and script.params.get("arguments", {}).get("options", {}).get("features"):
             modules.append("torch")
         names = os.environ | job_variables() | dict.fromkeys(THREADS, str(script.threads))
         if folder := script.resources.get("tmpdir"):

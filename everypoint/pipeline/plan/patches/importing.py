@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-from everypoint.pipeline.jobs.gpu_requests import NEEDED_GPUS
 from everypoint.pipeline.plan.driver import share_memory
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.rule_names import our_name
@@ -33,5 +32,5 @@ def share_memory_among_our_jobs(workflow: Any, needs: Needs) -> None:
     """Apply :func:`share_memory` to the rules of this module only."""
     if workflow.is_main_process and share_memory(workflow, OWN_MEMORY):
         for rule in workflow.modifier.rules:
-            if NEEDED_GPUS in rule.resources and (name := our_name(rule.name)):
+            if "gpu" in rule.resources and (name := our_name(rule.name)):
                 rule.resources[OWN_MEMORY] = needs.of(name.removesuffix("_part"))["mem_mb"]

@@ -7,10 +7,12 @@ from __future__ import annotations
 
 import argparse
 import inspect
+import os
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
-from everypoint.pipeline.plan.patches.slurm import PLUG_IN
+from everypoint.pipeline.plan.cluster.plugin import PLUG_IN
 
 # The arguments with which Snakemake runs no job.
 WITHOUT_JOBS = (
@@ -40,9 +42,14 @@ def slurm_settings() -> Any:
     return next((value for value in _callers_values("executor_settings") if type(value).__module__ == PLUG_IN), None)
 
 
-def callers_value(name: str) -> Any:
-    """The variable of this name in the nearest caller that has set it; None if there is none."""
-    return next((value for value in _callers_values(name) if value is not None), None)
+def find_files_of_profiles() -> None:
+    """Make the paths of files beside a profile absolute, which Snakemake no longer finds after ``--directory``."""
+    api = next(filter(None, _callers_values("workflow_api")), None)
+    start = api and api._workdir_handler.olddir
+    for settings in filter(None, (command_line(), *_callers_values("executor_settings")) if start else ()):
+        for name, value in vars(settings).items():
+            if isinstance(value, str | Path) and not os.path.exists(value) and os.path.isfile(Path(start, value)):
+                setattr(settings, name, type(value)(Path(start, value)))
 
 
 def _callers_values(name: str) -> Iterator[Any]:

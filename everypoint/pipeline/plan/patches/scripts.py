@@ -6,8 +6,10 @@ many users do. On Windows that shell is cmd.exe, which also splits paths at ``&`
 
 from __future__ import annotations
 
+import copyreg
 import functools
 import os
+import pkgutil
 from pathlib import Path
 from typing import Any
 
@@ -15,15 +17,23 @@ from snakemake.script import PythonScript
 
 from everypoint.base.host import system
 from everypoint.pipeline.jobs import slurm
+from everypoint.pipeline.plan.cluster.signals import forward_signals, forwarding, terminate_script
 from everypoint.pipeline.plan.driver import job_variables
+from everypoint.pipeline.plan.patches import python_home
 from everypoint.pipeline.plan.patches.apptainer import apptainer_arguments
-from everypoint.pipeline.plan.patches.launch import python_home
-from everypoint.pipeline.plan.patches.launch.failed_starts import explaining_failed_start, redirect_shell_errors
-from everypoint.pipeline.plan.patches.launch.parameters import pickle_paths_as_text
-from everypoint.pipeline.plan.patches.launch.signals import forward_signals, forwarding, terminate_script
-from everypoint.pipeline.plan.rule_names import our_name
+from everypoint.pipeline.plan.patches.failed_starts import explaining_failed_start, redirect_shell_errors
+from everypoint.pipeline.plan.rule_names import our_name, rule_of
 
 UNQUOTED = "{py_exec} {fname:q}"
+
+
+class _PathClass:
+    """Stands for ``Path`` in the pickle of a job's parameters, whose module differs in Python 3.13."""
+
+    __call__ = Path
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return pkgutil.resolve_name, ("pathlib:Path",)
 
 
 def start_from_any_folder() -> None:
@@ -31,6 +41,8 @@ def start_from_any_folder() -> None:
 
     Ours also start with any version of Python, get SLURM's signals, and explain a start that fails.
     """
+    from snakemake.dag import ScriptProcessor  # only now: Snakemake's modules import each other
+
     execute, evaluate = PythonScript._execute_cmd, PythonScript.evaluate
     if hasattr(execute, "__wrapped__"):
         return
@@ -59,8 +71,11 @@ def start_from_any_folder() -> None:
 
     PythonScript._execute_cmd = execute_command  # type: ignore[method-assign,assignment]
     PythonScript.evaluate = evaluate_script  # type: ignore[method-assign,assignment]
+    # Snakemake would also read the script once per job that it plans, which is an eighth of the planning.
+    check = ScriptProcessor.process_job
+    ScriptProcessor.process_job = lambda self, job: None if rule_of(job) else check(self, job)  # type: ignore[method-assign,assignment]
     python_home.drop_needless_python_home()
-    pickle_paths_as_text()
+    copyreg.pickle(type(Path()), lambda path: (_PathClass(), (str(path),)))  # type: ignore[arg-type,return-value]
     redirect_shell_errors()
     forward_signals()
 

@@ -17,13 +17,13 @@ from everypoint.pipeline.jobs.gpu_requests import NEEDED_GPUS
 from everypoint.pipeline.jobs.shards import shard_of
 from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.plan.resources.gpu_use import MIN_GPU_USE, Timing, has_small_model, suits_a_cpu
+from everypoint.pipeline.plan.rule_names import with_signature
 from everypoint.pipeline.stages.framework.declaration import Role, Step, stage_named
 from everypoint.pipeline.stages.framework.job import Job
 from everypoint.pipeline.stages.framework.video import Video
 from everypoint.trackers.windows.ranges import windows_of
 
 FORKED_SHARE = 0.15  # of a job's start that is left with the fork server
-Ask = Callable[..., int]  # of wildcards, and of Snakemake's attempt and threads where named
 
 
 class Needs:
@@ -36,6 +36,7 @@ class Needs:
 
     def __init__(self, plan: Plan, here: Callable[[], bool] = lambda: False) -> None:
         self.plan, self._here = plan, here
+        self.is_local = False  # whether `here` is known to be true before Snakemake has chosen its executor
 
     def on_gpu(self, stage: str, wildcards: Any) -> bool:
         """Whether a job of a stage computes on a GPU if it gets one. It never affects the results."""
@@ -119,18 +120,14 @@ class Needs:
             cost = cost._replace(start=FORKED_SHARE * cost.start)
         return cost.elapsed(max(1, threads)) / self.plan.config.jobs.speed
 
-    def of(self, stage: str) -> dict[str, Ask]:
-        """The resources of a rule."""
-
-        def gpus(wildcards: Any) -> int:
-            return int(self.on_gpu(stage, wildcards))
-
-        return {  # Snakemake inspects these for every job, which is slow for partial functions
-            "gpu": gpus,
-            NEEDED_GPUS: gpus,
-            "mem_mb": lambda wildcards, attempt=1: self.megabytes(stage, wildcards, attempt),
-            "runtime": lambda wildcards, attempt=1, threads=1: self.minutes(stage, wildcards, attempt, threads),
-        }
+    def of(self, stage: str) -> dict[str, Any]:
+        """The resources of a rule. Each one slows planning, so a machine without GPUs gets only those that it uses."""
+        memory = with_signature(lambda wildcards, attempt=1: self.megabytes(stage, wildcards, attempt))
+        if self.is_local and self.plan.config.device != "cuda" and not devices.likely():
+            return {"gpu": 0, "mem_mb": memory}
+        gpus = with_signature(lambda wildcards: int(self.on_gpu(stage, wildcards)))
+        time = with_signature(lambda wildcards, attempt=1, threads=1: self.minutes(stage, wildcards, attempt, threads))
+        return {"gpu": gpus, NEEDED_GPUS: gpus, "mem_mb": memory, "runtime": time}
 
     def minutes(self, stage: str, wildcards: Any, attempt: int = 1, threads: int = 1) -> int:
         """A job's ``runtime``."""

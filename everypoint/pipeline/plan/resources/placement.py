@@ -47,8 +47,10 @@ class Placement:
         # Snakemake would look for a function's file once per job.
         return file if packages_of(self._plan, every_stage(self._plan)) else "../envs/torch.yaml"
 
-    def group(self, stage: str) -> Callable[[Any], str | None]:
+    def group(self, stage: str) -> Callable[[Any], str | None] | None:
         """A rule's ``group``."""
+        if self._needs.is_local:
+            return None
         return lambda wildcards: self._groups(wildcards.video).get((stage, _key(wildcards)))
 
     @functools.cached_property

@@ -14,8 +14,8 @@ from everypoint.base.artifacts.runs.key import KEY_FILE, Key, files_in, load_key
 from everypoint.base.artifacts.runs.set_aside import remove
 from everypoint.base.artifacts.runs.store import Store
 from everypoint.errors import ArtifactError, InputError, ResourceError
-from everypoint.pipeline.jobs.expected_files import ExpectedFiles
 from everypoint.pipeline.stages.framework.declaration import Role, Step
+from everypoint.pipeline.stages.framework.expected_files import ExpectedFiles
 
 logger = logging.getLogger(__name__)
 

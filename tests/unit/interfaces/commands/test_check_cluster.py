@@ -14,7 +14,7 @@ from everypoint.interfaces.commands.check.probes import choose_probes
 from everypoint.interfaces.commands.check.profile import Profile
 from everypoint.interfaces.commands.check.requirements import check_requirements, plan_of
 from everypoint.interfaces.commands.check.survey import Request, Survey
-from everypoint.pipeline.plan.patches.slurm import PLUG_IN
+from everypoint.pipeline.plan.cluster.plugin import PLUG_IN
 from tests.fakes.slurm import history, install
 from tests.workflow.conftest import Workflow, add_scene
 

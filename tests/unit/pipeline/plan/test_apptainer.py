@@ -6,8 +6,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from everypoint.pipeline.jobs.expected_files import ExpectedFiles
 from everypoint.pipeline.plan.patches.apptainer import apptainer_arguments
+from everypoint.pipeline.stages.framework.expected_files import ExpectedFiles
 
 
 def arguments(**values):

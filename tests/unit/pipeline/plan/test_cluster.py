@@ -15,7 +15,7 @@ from snakemake.iocontainers import ResourceList
 
 from everypoint.pipeline.plan.cluster import clients, monitor, session, state, submitter
 from everypoint.pipeline.plan.cluster.messages import POLICY, cure_for
-from everypoint.pipeline.plan.patches.slurm import patch_slurm_plugin
+from everypoint.pipeline.plan.cluster.plugin import patch_slurm_plugin
 
 AWAY = "Unable to contact slurm controller (connect failure)"
 POLL_SECONDS = 20

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from everypoint.pipeline.plan.patches.slurm import _Step
+from everypoint.pipeline.plan.cluster.plugin import _Step
 from tests.unit.pipeline.jobs.test_slurm import CANCELLED, PREEMPTED, asked  # noqa: F401
 
 

@@ -62,7 +62,7 @@ def test_chain_reads_flows_only(videos):
 def test_cheap_flows_are_computed_by_the_job_that_tracks(videos, method):
     plan = plan_of(methods=[method, "omnimotion"], overrides={"omnimotion": {"flow": {"kind": "dis"}}})
     assert "flow" not in plan.inputs_of("tracks", of("a", method))
-    assert plan.params("tracks")["options"](of("a", method))["flow"]["kind"] == "dis"
+    assert plan.arguments("tracks", of("a", method))["options"]["flow"]["kind"] == "dis"
     (key,) = plan.methods["flow"]  # the matches of the model are made from files
     assert plan.inputs_of("matches", of("a", key=next(iter(plan.jobs["matches"]))))["flow"] == [
         f"results/a/flow/{key}/1of1"
@@ -118,7 +118,7 @@ def test_tracks_made_elsewhere_lie_beside_the_video(videos):
     def path(video: str, **tracks) -> str:
         plan = plan_of(methods=["omnimotion"], overrides={"omnimotion": {"sparse": {"tracks": tracks}}})
         (key,) = plan.jobs["sparse"]
-        return str(plan.params("sparse")["file"](of(video, key=key)))
+        return str(plan.arguments("sparse", of(video, key=key))["file"])
 
     assert path("a") == "videos/a.tracks.npz"
     assert path("c") == "videos/c.tracks.npz"
@@ -129,7 +129,7 @@ def test_depth_files_are_known_by_names_and_sizes(videos):
     def folder(video: str, **options):
         plan = plan_of(methods=["omnimotion-depth"], overrides={"all": {"depth": {"kind": "file", **options}}})
         (key,) = plan.methods["depth"]
-        return str(plan.params("depth")["folder"](of(video, key=key))), key_of(plan, "depth", of(video, key=key))
+        return str(plan.arguments("depth", of(video, key=key))["folder"]), key_of(plan, "depth", of(video, key=key))
 
     (videos / "d" / "color").mkdir(parents=True)
     (videos / "d" / "color" / "0.jpg").touch()
@@ -159,10 +159,10 @@ def test_options_of_one_video_and_of_one_shot(videos):
         frames={"stride": 2, "on_cut": "split"},
         per_video={"a": {"frames": {"start": 3}}, "a-shot02": {"queries": {"grid": 5}}},
     )
-    assert plan.params("frames")["options"](of("a"))["start"] == 3
-    assert plan.params("frames")["options"](of("a-shot02"))["stride"] == 2
-    assert plan.params("frames")["options"](of("b"))["start"] == 0
-    assert [plan.params("queries")["options"](of(name))["grid"] for name in ("a", "a-shot01", "a-shot02")] == [
+    assert plan.arguments("frames", of("a"))["options"]["start"] == 3
+    assert plan.arguments("frames", of("a-shot02"))["options"]["stride"] == 2
+    assert plan.arguments("frames", of("b"))["options"]["start"] == 0
+    assert [plan.arguments("queries", of(name))["options"]["grid"] for name in ("a", "a-shot01", "a-shot02")] == [
         32,
         32,
         5,
@@ -176,9 +176,9 @@ def test_shots(videos):
     assert plan.videos.parts("a") == ["a-shot01", "a-shot02"]
     assert plan.inputs_of("frames", of("a-shot02")) == {"shots": "results/a/shots/shots.json"}
     assert plan.inputs_of("frames", of("a")) == {}
-    assert plan.params("frames")["shot"](of("a-shot02")) == 2
-    assert plan.params("frames")["shot"](of("a")) == 0
-    assert plan.params("frames")["entry"](of("a-shot02")).name == "a-shot02"
+    assert plan.arguments("frames", of("a-shot02"))["shot"] == 2
+    assert plan.arguments("frames", of("a"))["shot"] == 0
+    assert plan.arguments("frames", of("a-shot02"))["entry"].name == "a-shot02"
     with pytest.raises(InputError, match="there is no video 'd'; known are a, b, c"):
         plan.videos.parent("d")
 
@@ -217,7 +217,7 @@ def test_sources_are_known_by_content(videos):
 def test_files_beside_a_video_count_for_its_queries_alone(videos):
     def both(**queries):
         plan = plan_of(methods=["chain"], queries=queries)
-        return plan.params("frames")["source"](of("a")), plan.params("queries")["content"](of("a"))
+        return key_of(plan, "frames", of("a")), key_of(plan, "queries", of("a"))
 
     (videos / "a.mask.png").write_bytes(b"1")
     content, beside = both()

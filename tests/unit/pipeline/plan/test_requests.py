@@ -18,10 +18,10 @@ from everypoint.config.cost import CUDA_MB, SNAKEMAKES_MB
 from everypoint.config.presets import preset_names
 from everypoint.pipeline.jobs.device import device_of_job
 from everypoint.pipeline.jobs.gpu_requests import gpu_arguments
+from everypoint.pipeline.plan.cluster.partitions import Partitions
+from everypoint.pipeline.plan.cluster.plugin import patch_slurm_plugin
+from everypoint.pipeline.plan.cluster.requests import NEEDED_GPUS, fitted, fitted_group
 from everypoint.pipeline.plan.make import make_plan
-from everypoint.pipeline.plan.patches.partitions import Partitions
-from everypoint.pipeline.plan.patches.requests import NEEDED_GPUS, fitted, fitted_group
-from everypoint.pipeline.plan.patches.slurm import patch_slurm_plugin
 from everypoint.pipeline.plan.preset_jobs import jobs_of
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.stages.framework.registry import all_stages

@@ -15,7 +15,7 @@ from everypoint.base.artifacts.runs.result import record_path
 from everypoint.errors import InputError, ResourceError, TrainingError
 from everypoint.pipeline.jobs import job
 from everypoint.pipeline.jobs.device import UNUSABLE
-from everypoint.pipeline.plan.patches.retries import RetryPolicy
+from everypoint.pipeline.plan.cluster.retries import RetryPolicy
 from everypoint.pipeline.plan.rule_names import register_rules
 from tests.unit.pipeline.jobs import test_job
 

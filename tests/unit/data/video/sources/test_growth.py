@@ -12,7 +12,7 @@ from everypoint.data.video.sources.content import content_of
 from everypoint.data.video.sources.discover import only_entry
 from everypoint.data.video.sources.growth import snapshot_of
 from everypoint.errors import InputError
-from everypoint.pipeline.stages.framework.expected_source import ExpectedSource
+from everypoint.pipeline.stages.framework.expected_files import ExpectedFiles
 from tests.unit.data.video.clips import encode, pattern
 
 H264 = "-c:v", "libx264", "-pix_fmt", "yuv420p", "-g", "5"
@@ -20,7 +20,7 @@ H264 = "-c:v", "libx264", "-pix_fmt", "yuv420p", "-g", "5"
 
 def expected(path):
     """What jobs expect that read a part of a source, and all of it."""
-    return [ExpectedSource([path], content_of([path]), None, snapshot_of([path]), has_end) for has_end in (True, False)]
+    return [ExpectedFiles([path], content_of([path]), None, snapshot_of([path]), has_end) for has_end in (True, False)]
 
 
 def test_a_job_reads_the_start_of_a_growing_file_but_not_of_a_replaced_one(tmp_path):

@@ -6,8 +6,6 @@
 * They start Python without quotes, and below a shell that SLURM's signals would end.
 * They give a step a source cache in the home folder, which may be read-only on a node.
 * A step that ends during its preemption fails its job.
-
-:mod:`everypoint.pipeline.plan.cluster` corrects how the driver submits, follows and cancels its jobs.
 """
 
 from __future__ import annotations
@@ -25,9 +23,9 @@ from everypoint.pipeline.jobs import slurm
 from everypoint.pipeline.jobs.gpu_requests import gpu_arguments, requested_gpus
 from everypoint.pipeline.plan.cluster.clients import run_client
 from everypoint.pipeline.plan.cluster.session import Session
+from everypoint.pipeline.plan.cluster.signals import forwarding
 from everypoint.pipeline.plan.cluster.submitter import tolerant_validation
-from everypoint.pipeline.plan.patches.launch.python_home import python_on_node
-from everypoint.pipeline.plan.patches.launch.signals import forwarding
+from everypoint.pipeline.plan.patches.python_home import python_on_node
 
 PLUG_IN = "snakemake_executor_plugin_slurm"
 CONNECTION = ("SLURM_CONF", "SLURM_CONF_SERVER", "SLURM_JWT")  # with these, the clients reach the controller

@@ -15,8 +15,8 @@ from types import SimpleNamespace
 from typing import Any
 
 from everypoint.pipeline.plan.cluster.clients import run_client
+from everypoint.pipeline.plan.cluster.plugin import PLUG_IN
 from everypoint.pipeline.plan.patches.invocation import slurm_settings
-from everypoint.pipeline.plan.patches.slurm import PLUG_IN
 
 DEFAULT = "*"  # sinfo appends it to the name of the default partition
 

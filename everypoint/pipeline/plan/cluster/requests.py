@@ -14,8 +14,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from everypoint.pipeline.jobs.gpu_requests import NEEDED_GPUS, in_site_form, requested_gpus
-from everypoint.pipeline.plan.patches.partitions import Partitions, partitions_of_run
-from everypoint.pipeline.plan.patches.slurm import patch_slurm_plugin
+from everypoint.pipeline.plan.cluster.partitions import Partitions, partitions_of_run
+from everypoint.pipeline.plan.cluster.plugin import patch_slurm_plugin
 
 # Settings of a whole submission. Snakemake adds up every number of a group's jobs, even that of an account.
 NOT_ADDITIVE = (
