@@ -33,7 +33,8 @@ def write_experiment(
     }
     for name, text in (texts | {f"{folder}/{name}": text for name, text in own.items()}).items():
         atomic.write_bytes(results / name, text.encode("utf-8", "replace"))
-    return [f"{folder}/{name}" for name in (*own, *write_figures(results / folder, tables, experiment.runs))]
+    figures = write_figures(results / folder, tables, experiment.runs)
+    return [f"{folder}/{name}" for name in (*own, *figures)]
 
 
 def default_name(videos: Sequence[VideoReport], experiment: Experiment) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import math
+import re
 import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
@@ -27,6 +28,7 @@ MOST_VIDEOS = 9  # whose training curves are drawn
 COLOURS = "#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#000000"  # Okabe and Ito's
 MARKERS = "osD^vPX*"
 PUBLISHED_COLOUR = "#999999"
+FILE_NAME = re.compile(r"((scores|thresholds|time)-(first|strided|badja)|filter|training)\.(pdf|svg)")  # of any figure
 WITHOUT_DATE = {"pdf": {"CreationDate": None}, "svg": {"Date": None}}  # so that equal results give equal bytes
 STYLE: dict[Any, Any] = {
     "font.size": 8,
@@ -44,7 +46,10 @@ STYLE: dict[Any, Any] = {
 
 
 def write_figures(folder: Path, tables: Sequence[Comparison], runs: Runs) -> list[str]:
-    """Write each figure in both formats, and return the names of the files."""
+    """Write each figure in both formats, and return the names of the files.
+
+    Figures that only an earlier experiment in this folder had are deleted. The user's own files stay.
+    """
     written = []
     with matplotlib.rc_context(matplotlib.rcParamsDefault | STYLE), warnings.catch_warnings():
         warnings.filterwarnings("ignore", "Glyph .* missing from")  # a name may be in any script
@@ -53,6 +58,9 @@ def write_figures(folder: Path, tables: Sequence[Comparison], runs: Runs) -> lis
                 save = functools.partial(figure.savefig, format=suffix, metadata=metadata)
                 atomic.write_with(folder / f"{name}.{suffix}", save)
                 written.append(f"{name}.{suffix}")
+    for path in list(folder.iterdir()):
+        if FILE_NAME.fullmatch(path.name) and path.name not in written:
+            path.unlink()
     return written
 
 

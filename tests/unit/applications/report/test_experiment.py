@@ -5,6 +5,7 @@ import io
 import json
 import shutil
 import subprocess
+from dataclasses import replace
 from xml.etree import ElementTree
 
 import numpy as np
@@ -138,7 +139,17 @@ def test_an_experiment_keeps_its_table_and_figures_through_later_runs(tmp_path):
     assert later.items() >= first.items()
     assert folders_after(tmp_path, VIDEOS, None) == later
     assert not list(tmp_path.glob("report/table.*"))
-    assert "mine" in folders_after(tmp_path, VIDEOS, Experiment(RUNS, "base", name="mine"))
+
+
+@pytest.mark.slow
+def test_a_named_experiment_loses_the_figures_of_the_one_that_it_replaces(tmp_path):
+    named = Experiment(RUNS, "base", name="mine")
+    before = folders_after(tmp_path, VIDEOS, named)["mine"]
+    (tmp_path / "report/experiments/mine/teaser.pdf").write_bytes(b"%PDF")
+    unscored = [replace(of, results={run: replace(one, metrics=None) for run, one in of.results.items()}) for of in VIDEOS]
+    after = folders_after(tmp_path, unscored, named)["mine"]
+    assert {"scores-strided.pdf", "thresholds-strided.svg"} <= before.keys()
+    assert {name for name in after if name.endswith((".pdf", ".svg"))} == {"training.pdf", "training.svg", "teaser.pdf"}
 
 
 @pytest.mark.slow
