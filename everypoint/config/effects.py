@@ -12,7 +12,7 @@ from typing import Any
 
 from everypoint.config.base import Options
 from everypoint.config.features import Vit
-from everypoint.config.models import Cadex, Lattice, Pixels, Planes, RayField
+from everypoint.config.models import Cadex, Lattice, Pixels, RayField
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.tracking.walk import WalkOptions
 
@@ -136,7 +136,7 @@ def _of_training(preset: ModelPreset) -> Rules:
         yield ["optimize.loss_learning_rate"], "optimize.extra_losses enables no loss"
     if not preset.optimize.losses_and_rule:
         yield ["optimize.plugin_options"], "it has no loss or rule of a plug-in"
-    if type(model) not in (Cadex, Lattice, Pixels, Planes, RayField):  # a plug-in may read any option
+    if type(model) not in (Cadex, Lattice, Pixels, RayField):  # a plug-in may read any option
         return
     yield from _on_tracks(preset) if preset.long_tracks else _on_matches(preset)
     if not isinstance(model, RayField):
@@ -160,7 +160,7 @@ def _of_training(preset: ModelPreset) -> Rules:
 
 def _on_tracks(preset: ModelPreset) -> Rules:
     model = preset.model
-    starts = ["model.motion_depth", "model.motion_nearer", "model.median_depth", "model.prior_scale"]
+    starts = ["model.motion_nearer", "model.median_depth", "model.prior_scale"]
     yield [*starts, "model.sampler.long_points", "model.losses.ramp_steps", "optimize.decay"], ON_TRACKS
     if not isinstance(model, Lattice):
         yield ["long_tracks.losses.smoothness"], "only the kind lattice has this loss"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import importlib
 from typing import Annotated, Any, ClassVar, Literal, NamedTuple
 
-from pydantic import Field, PositiveFloat, PositiveInt, model_validator
+from pydantic import ConfigDict, Field, PositiveFloat, PositiveInt, model_validator
 
 from everypoint.config.base import Added, Method, Options, Runtime, choice
 from everypoint.config.cost import NOTES, Size
@@ -69,37 +69,23 @@ class _OnPlanes(ModelMethod):
         return 4 * (nodes + size.frames * size.pixels * self.depth_scale**2) + each * self.blocks + NOTES
 
 
-# ------------------------------------------------------------------------------------------------------- planes
+# --------------------------------------------------------------------------------------------------- our own models
+
+
+class Planes(_OnPlanes):
+    """Only the stored models of earlier releases have this kind. It cannot be trained."""
+
+    model_config = ConfigDict(extra="ignore")  # their files also have the options of their training
+
+    kind: Literal["planes"] = "planes"
+    implementation: ClassVar[str] = "everypoint.motion.planes.model"
+    track_training: ClassVar[str] = ""
 
 
 class PlanesDraws(Options):
     """Matches of a step."""
 
     batch: PositiveInt = Field(4096, description="Matches per step.")
-
-
-class PlanesLosses(Options):
-    """Weights of the loss terms; 0 disables a term."""
-
-    flow: Weight = Field(1.0, description="Robust distance of the mapped point to its match.")
-    depth: Weight = Field(0.1, description="Mapped depth against the other frame's depth map.")
-    occlusion: Weight = Field(0.1, description="Occluded points that lie in front of the other frame's depth map.")
-
-
-class Planes(_OnPlanes):
-    """Couplings on feature planes and a coarse depth map. It learns from long tracks alone."""
-
-    kind: Literal["planes"] = "planes"
-    implementation: ClassVar[str] = "everypoint.motion.planes.model"
-
-    motion_depth: Weight = Field(
-        0.5, description="Initial depth difference between background and independently moving surfaces. 0: none."
-    )
-    sampler: PlanesDraws = PlanesDraws()
-    losses: PlanesLosses = PlanesLosses()
-
-    def step_cost(self, size: Size) -> StepCost:
-        return StepCost(18e-6 * self.sampler.batch, 150)
 
 
 class Lattice(ModelMethod):

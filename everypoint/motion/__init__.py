@@ -7,7 +7,7 @@ omnimotion-fast      ours, after Wang et al.           omnimotion   omnimotion.o
 cadex, -nomatch      Song et al. 2024                  cadex        cadex.training
 cadex-fast           ours, after Song et al.           cadex        training.on_tracks
 motion-model         ours                              lattice      training.on_tracks
-planes               ours                              planes       planes.training
+stored models only   ours                              planes
 
 Begin with ``model``, the interface of all. ``fit`` trains one, ``inference`` queries it, and ``files`` stores it. A
 long video has one model per temporal window; see ``windows``. Models import the folders from ``config`` to

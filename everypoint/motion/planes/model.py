@@ -1,4 +1,4 @@
-"""The motion model of kind planes: camera maps, depth maps and a bijection, with one 3-D point per pixel."""
+"""The model of kind planes, which earlier releases have stored. It tracks, but is no longer trained."""
 
 from __future__ import annotations
 
@@ -27,36 +27,9 @@ class PlanesModel(VideoModel):
         self.point_bytes, self.frames_at_once = 512, 1
         height, width = (max(2, round(side * options.depth_scale)) for side in frame_size)
         self.depth = DepthGrid(frames, (height, width), frame_size)
-        unit = self._to_unit()
-        self._scale = float(unit[0, 0])
-        self.register_buffer("_shift", torch.tensor(unit[:2, 2], dtype=torch.float32), persistent=False)
-        self.camera = nn.Parameter(torch.empty(frames, 3, 3))
-        self.set_camera(np.repeat(np.eye(3)[None], frames, axis=0))
-
-    def set_camera(self, homographies: np.ndarray) -> None:
-        """Set the camera maps from homographies [T, 3, 3] of index coordinates into any common plane."""
-        height, width = self.frame_size
-        corners = np.array([[0, 0, 1], [width - 1, 0, 1], [0, height - 1, 1], [width - 1, height - 1, 1]], float)
-        spread = np.einsum("tab,cb->tca", homographies, corners).reshape(-1, 3)
-        spread = spread[:, :2] / spread[:, 2:]
-        low, high = spread.min(0), spread.max(0)
-        half = max(float((high - low).max()) / 2, 1.0)
-        centre = (low + high) / 2
-        shrink = np.array([[1 / half, 0, -centre[0] / half], [0, 1 / half, -centre[1] / half], [0, 0, 1]])
-        scaled = shrink @ homographies @ np.linalg.inv(self._to_unit())
-        with torch.no_grad():
-            self.camera.copy_(torch.from_numpy(scaled / scaled[:, 2:, 2:]))
-
-    def _to_unit(self) -> np.ndarray:
-        """Map [3, 3] from index coordinates to [-1, 1] along the longer side. Camera maps act on these."""
-        height, width = self.frame_size
-        scale = 2 / max(height - 1, width - 1, 1)
-        return np.array([[scale, 0, -scale * (width - 1) / 2], [0, scale, -scale * (height - 1) / 2], [0, 0, 1]])
-
-    def set_depth(self, maps: np.ndarray) -> None:
-        """Set the depth maps [T, h, w] (normalised units, larger is farther)."""
-        with torch.no_grad():
-            self.depth.map.copy_(torch.from_numpy(maps.reshape(-1, 1)))
+        self._scale = 2 / max(frame_size[0] - 1, frame_size[1] - 1, 1)  # to [-1, 1] along the longer side
+        self.register_buffer("_shift", -self._scale * (torch.tensor(frame_size[::-1]) - 1) / 2, persistent=False)
+        self.camera = nn.Parameter(torch.eye(3).repeat(frames, 1, 1))
 
     def lift(self, xy: Tensor, frame: Tensor, depth: Tensor | None = None) -> Tensor:
         """Index points [N, 2] of frames [N] as local 3-D points [N, 3], by default on the depth map."""

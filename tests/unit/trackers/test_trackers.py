@@ -17,6 +17,7 @@ from everypoint.errors import ArtifactError
 from everypoint.motion.files import save_model
 from everypoint.motion.inference.tracker import model_tracks
 from everypoint.motion.planes.model import PlanesModel
+from tests.unit.motion.planes.made import set_camera
 from everypoint.trackers.base import TrackInputs, track
 from everypoint.trackers.chain import chain_tracks
 from everypoint.trackers.chaining.evidence import Evidence
@@ -142,7 +143,7 @@ def test_what_lies_behind_the_depth_map_is_occluded():
     made = still_model()
     maps = np.zeros((FRAMES, *made.depth.size), np.float32)
     maps[3, :, :4] = -0.5  # in frame 3 something is in front of the left half
-    made.set_depth(maps)
+    made.depth.map.data.copy_(torch.from_numpy(maps).view(-1, 1))
     queries = np.array([[0, 6.0, 8.0], [0, 28.0, 8.0], [3, 6.0, 8.0]], np.float32)
     found = model_tracks(made, queries)
     np.testing.assert_allclose(found.tracks, np.repeat(queries[None, :, 1:], FRAMES, axis=0), atol=1e-4)
@@ -156,7 +157,7 @@ def test_what_leaves_the_frame_is_occluded():
     made = still_model()
     path = np.repeat(np.eye(3)[None], FRAMES, axis=0)
     path[:, 0, 2] = 8.0 * np.arange(FRAMES)  # the camera moves right: points move left by 8 px a frame
-    made.set_camera(path)
+    set_camera(made, path)
     found = model_tracks(made, np.array([[0, 18.0, 10.0]], np.float32))
     np.testing.assert_allclose(found.tracks[:, 0, 0], 18.0 - 8 * np.arange(FRAMES), atol=1e-3)
     assert found.visible[:, 0].tolist() == [True, True, True, False, False]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import numpy as np
 import torch
 import torch.nn.functional as F
 
@@ -31,6 +32,13 @@ def model(frames: int = 6, *, wild: float = 0.0, seed: int = 0, **changes) -> Pl
             for grid in made.bijection.time.grids:
                 grid.normal_(generator=generator)
     return made
+
+
+def set_camera(made: PlanesModel, homographies: np.ndarray) -> None:
+    """Give a model homographies [T, 3, 3] of index coordinates, in the units in which its file has them."""
+    last = np.subtract(made.frame_size[::-1], 1)
+    unit = np.vstack([np.column_stack([2 * np.eye(2), -last]) / max(last), [0, 0, 1]])
+    made.camera.data.copy_(torch.from_numpy(unit @ homographies @ np.linalg.inv(unit)))
 
 
 def looked_up(plane: Plane, ab: torch.Tensor) -> torch.Tensor:

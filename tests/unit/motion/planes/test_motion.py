@@ -9,7 +9,7 @@ import torch
 from everypoint.errors import ArtifactError
 from everypoint.motion.files import load_model, save_model
 from everypoint.motion.planes.model import PlanesModel
-from tests.unit.motion.planes.made import SIZE, model, options, pixels
+from tests.unit.motion.planes.made import SIZE, model, options, pixels, set_camera
 
 
 def camera_path(frames: int) -> np.ndarray:
@@ -22,29 +22,11 @@ def camera_path(frames: int) -> np.ndarray:
     return affine
 
 
-def corners() -> torch.Tensor:
-    height, width = SIZE
-    return torch.tensor([[0, 0], [width - 1, 0], [0, height - 1], [width - 1, height - 1]], dtype=torch.float32)
-
-
-@pytest.mark.slow_repeats
-@pytest.mark.parametrize("frames", [2, 5, 25, 100])
-def test_all_corners_of_all_frames_lie_in_the_unit_square_and_touch_it(frames):
-    made = model(frames)
-    made.set_camera(camera_path(frames))
-    lifted = torch.cat([made.lift(corners(), torch.full((4,), t)) for t in range(frames)])[:, :2].detach()
-    assert lifted.abs().max() <= 1 + 1e-6
-    assert lifted.abs().max() > 1 - 1e-5
-    span = lifted.amax(0) - lifted.amin(0)
-    torch.testing.assert_close(lifted.amax(0) + lifted.amin(0), torch.zeros(2), atol=1e-5, rtol=0)  # centred
-    torch.testing.assert_close(span.max(), torch.tensor(2.0), atol=1e-5, rtol=0)
-
-
 @pytest.mark.slow_repeats
 @pytest.mark.parametrize("frames", [2, 5, 25, 100])
 def test_camera_map_and_its_inverse(frames):
     made = model(frames)
-    made.set_camera(camera_path(frames))
+    set_camera(made, camera_path(frames))
     xy, frame, _, _ = pixels(500, frames)
     with torch.no_grad():
         parts = made.bijection.frame_parts()
@@ -60,7 +42,7 @@ def test_camera_motion_alone_transports_like_the_affine_maps():
         for conditioner in made.bijection.conditioners:
             conditioner.last.weight.zero_()
     affine = camera_path(6)
-    made.set_camera(affine)
+    set_camera(made, affine)
     xy, i, j, _ = pixels(300, 6)
     with torch.no_grad():
         moved = made.transport(xy, i, j).xy.numpy()
@@ -73,7 +55,7 @@ def test_camera_motion_alone_transports_like_the_affine_maps():
 @pytest.mark.parametrize("frames", [2, 5, 25])
 def test_transport_over_a_third_frame_is_the_direct_one(frames):
     made = model(frames, wild=3.0, blocks=6)
-    made.set_camera(camera_path(frames))
+    set_camera(made, camera_path(frames))
     xy, i, j, k = pixels(2000, frames)
     with torch.no_grad():
         parts = made.bijection.frame_parts()
@@ -92,7 +74,7 @@ def test_transport_over_a_third_frame_is_the_direct_one(frames):
 def test_depth_of_a_pixel_is_that_of_its_frame():
     made = model(3)
     maps = np.random.default_rng(0).normal(size=(3, *made.depth.size)).astype(np.float32)
-    made.set_depth(maps)
+    made.depth.map.data.copy_(torch.from_numpy(maps).view(-1, 1))
     torch.testing.assert_close(made.depth.maps(), torch.from_numpy(maps))
     xy, frame, _, _ = pixels(100, 3)
     torch.testing.assert_close(made.lift(xy, frame)[:, 2], made.depth(xy, frame))
@@ -120,7 +102,7 @@ def test_making_a_model_leaves_the_global_generator_where_only_it_was():
 @pytest.mark.slow
 def test_saved_and_loaded_model_transports_bit_for_bit(tmp_path):
     made = model(6, wild=10.0, seed=11, blocks=6)
-    made.set_camera(camera_path(6))
+    set_camera(made, camera_path(6))
     save_model(tmp_path / "model.pt", made)
     loaded = load_model(tmp_path / "model.pt")
     xy, i, j, _ = pixels(1000, 6)
@@ -218,7 +200,6 @@ def test_a_flipped_bit_in_the_weights_is_noticed(tmp_path):
 
 def test_a_video_of_two_frames_and_two_pixels_works():
     made = PlanesModel(2, (2, 2), options(), 0)
-    made.set_camera(np.repeat(np.eye(3)[None], 2, axis=0))
     xy = torch.tensor([[0.0, 0.0], [1.0, 1.0]])
     moved = made.transport(xy, torch.tensor([0, 1]), torch.tensor([1, 0]))
     assert moved.xy.isfinite().all()
