@@ -13,6 +13,7 @@ min_version("9.27")
 # plan: the videos and presets of workflow_config.yaml. needs: the time, memory and GPUs of each job.
 # state: which results are current. This also sets the path variable <results>.
 plan, needs, state = load_plan(workflow)
+VIDEOS = list(plan.videos.entries)  # for the rules of a Snakefile that includes ours
 FORMER_TARGET = workflow.default_target  # of a workflow that imports this one
 
 

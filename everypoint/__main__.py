@@ -28,6 +28,7 @@ from everypoint.errors import EXIT_INTERRUPTED, EverypointError
 
 MODULES = (  # in the order of the help page
     "interfaces.commands.run.cli",
+    "interfaces.commands.run.init",
     "interfaces.commands.check.cli",
     "interfaces.viewer.cli",
     "interfaces.viewer.live.cli",
@@ -41,6 +42,7 @@ MODULES = (  # in the order of the help page
 )
 EVERYDAY = {  # with an example of each
     "run": "everypoint run clip.mp4",
+    "init": "everypoint init videos --chain raft && snakemake",
     "view": "everypoint view clip.mp4",
     "export": "everypoint export results/clip/tracks/quick/tracks.npz clip-nuke --format nuke",
     "evaluate": "everypoint evaluate results/clip/tracks/quick/tracks.npz clip.annotations.npz",

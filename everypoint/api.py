@@ -200,10 +200,12 @@ def open_clip(
         return _with_model(video, model, device, fps, frames, None, reuse=reuse)
     chosen = preset_in_force(video, name, {**(published or {}), **(options or {})}, "open_clip")
     footage = open_footage(video, fps, frames, "open_clip", chosen).on(device)
-    if not isinstance(chosen, ModelPreset):
+    if not (isinstance(chosen, ModelPreset) or chosen.stored_flows):
         return Clip.of(footage, name, chosen, model=checkpoint and Path(checkpoint), reuse=reuse)
     from everypoint.pipeline.plan import in_process  # which the other presets never load
 
+    if not isinstance(chosen, ModelPreset):
+        return in_process.with_stored_inputs(footage, name, chosen, reuse=reuse)
     return in_process.fit(footage, name, chosen, objects, reuse=reuse)
 
 

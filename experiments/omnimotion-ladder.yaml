@@ -18,13 +18,13 @@ variants:
   learning-rates:
     preset: small-networks
     optimize: {learning_rate: 3.0e-3, code_learning_rate: 3.0e-3, field_learning_rate: 1.0e-2, gradient_clip: 10, decay: cosine}
-  surface-losses: # on the same matches, grouped into tracks; this also brings their sampler and their visibility
+  surface-losses: # on long tracks from the same flows; this also brings their sampler and their visibility
     preset: learning-rates
-    long_tracks: {from_matches: true}
+    long_tracks: {}
     semantic: null
     model: {field: {samples: 32}, losses: {colour: 1}}
     optimize: {depth_learning_rate: 3.0e-3, compensate_camera: false, depth_from_tracks: false}
   camera: {preset: surface-losses, optimize: {compensate_camera: true}}
   first-depth: {preset: camera, optimize: {depth_from_tracks: true}}
-  long-tracks: {preset: first-depth, long_tracks: {from_matches: false}} # from the same flows and features
-  dis-resnet: {preset: omnimotion-fast} # DIS, ResNet and DINOv2 on enlarged frames
+  resnet: {preset: first-depth, long_tracks: {features: {kind: resnet}}, semantic: {}} # DINO keeps the filter
+  dis-resnet: {preset: omnimotion-fast} # DIS in place of RAFT and the filter

@@ -1,5 +1,5 @@
-# What trackers and models work from: flows, features, depth, matches and long tracks. Presets with equal
-# options share them; everypoint/pipeline/plan/preset_jobs.py tells which job reads which.
+# What trackers and models work from: flows, features, depth, the filter, matches and long tracks. Presets with
+# equal options share them; everypoint/pipeline/plan/preset_jobs.py tells which job reads which.
 
 
 use rule torch_stage as flow with:
@@ -130,6 +130,48 @@ use rule torch_stage as matches with:
         **params_of("matches"),
 
 
+use rule torch_stage as source_tracks with:
+    """Whole tracks of one source besides the flows, such as CoTracker or a file, for long tracks.
+
+    Reads frames.
+    """
+    input:
+        unpack(inputs_of("source_tracks", besides=["frames", "meta"])),
+        frames="<results>/{video}/frames/frames.npy",
+        meta="<results>/{video}/frames/video.json",
+    output:
+        "<results>/{video}/source_tracks/{key}/tracks.npz",
+    pathvars:
+        job="source_tracks.{key}",
+    conda:
+        placement.environment("source_tracks")
+    threads: 2
+    resources:
+        **needs.of("source_tracks"),
+    params:
+        **params_of("source_tracks"),
+
+
+use rule torch_stage as filter with:
+    """Which flows and tracks pass the checks of cycle consistency and appearance, before long tracks.
+
+    Reads the description of the frames; flow, source_tracks and features, as the preset chooses.
+    """
+    input:
+        unpack(inputs_of("filter", besides=["meta"])),
+        meta="<results>/{video}/frames/video.json",
+    output:
+        masks="<results>/{video}/filter/{key}/masks.npz",
+        statistics="<results>/{video}/filter/{key}/filter.json",
+    pathvars:
+        job="filter.{key}",
+    threads: 2
+    resources:
+        **needs.of("filter"),
+    params:
+        **params_of("filter"),
+
+
 use rule torch_stage as networks with:
     """The part of the long tracks that keeps a GPU busy. Where no GPU pays, the rule long_tracks does it.
 
@@ -143,8 +185,6 @@ use rule torch_stage as networks with:
         temp(directory("<results>/{video}/networks/{key}")),
     pathvars:
         job="networks.{key}",
-    conda:
-        placement.environment("networks")
     threads: 4
     resources:
         **needs.of("networks"),
@@ -155,7 +195,7 @@ use rule torch_stage as networks with:
 use rule torch_stage as long_tracks with:
     """Thousands of long tracks, from which the fast models learn.
 
-    Reads frames; flow and features, if they are stored; networks, if that is a job of its own.
+    Reads frames; flow, source_tracks, filter and features, if they are stored; networks, if that is a job of its own.
     """
     input:
         unpack(inputs_of("long_tracks", besides=["frames", "meta"])),
@@ -168,8 +208,6 @@ use rule torch_stage as long_tracks with:
         job="long_tracks.{key}",
     group:
         placement.group("long_tracks")
-    conda:
-        placement.environment("long_tracks")
     threads: 4
     resources:
         **needs.of("long_tracks"),

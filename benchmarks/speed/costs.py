@@ -22,6 +22,7 @@ from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.plan.resources.needs import Needs
 
 KEYED = ("flow", "features", "features_part", "depth", "sparse", "matches", "networks", "long_tracks")
+KEYED += ("source_tracks", "filter")
 
 
 def wildcards_of(name: str, video: str) -> tuple[str, SimpleNamespace]:

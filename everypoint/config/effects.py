@@ -14,10 +14,10 @@ from everypoint.config.base import Options
 from everypoint.config.features import Vit
 from everypoint.config.models import Cadex, Lattice, Pixels, RayField
 from everypoint.config.trackers import ModelPreset, Preset
-from everypoint.config.tracking.walk import WalkOptions
 
 Rules = Iterator[tuple[list[str], str]]  # options or whole sections, and why they are ignored
 ON_TRACKS = "it learns from long tracks"
+THRESHOLDS = ("cycle_threshold", "appearance_threshold", "appearance_gap")  # of `matches`, for the stage filter
 
 _warn_once = functools.cache(logging.getLogger(__name__).warning)
 
@@ -81,36 +81,33 @@ def flat_options(values: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
 def _of_inputs(preset: ModelPreset) -> Rules:
     if preset.long_tracks:
         yield ["sparse.mutual", "sparse.xfeat", "sparse.per_pair", "sparse.tracks.gap"], ON_TRACKS
-        yield from _of_chaining(preset, "long_tracks.chaining", preset.long_tracks.chaining)
-        if preset.long_tracks.from_matches:
-            yield ["matches.chain", "matches.depth_mask", "matches.per_pair", "matches.budget_mb"], ON_TRACKS
-            yield ["long_tracks.chaining", "long_tracks.selected"], "long_tracks.from_matches is true"
-        else:
-            yield ["matches"], ON_TRACKS
-    if preset.has_cheap_flow:
-        yield ["long_tracks.enlarge"], "a cheap flow is always computed on enlarged frames"
+        yield [f"matches.{name}" for name in type(preset.matches).model_fields if name not in THRESHOLDS], ON_TRACKS
+        if preset.has_cheap_flow:
+            yield ["matches"], "a cheap flow is not stored, so no filter precedes its long tracks"
     if preset.track_sources or not preset.has_cheap_flow:
         yield ["long_tracks.every_frame"], "only the tracks of a cheap flow alone use key frames"
     if not (preset.track_sources if preset.long_tracks else preset.sparse.sources):
         yield ["sparse.per_pair", "sparse.appearance_threshold"], "it uses no source in sparse"
     if not preset.flow:
         filters = [f"matches.{name}" for name in type(preset.matches).model_fields if name != "depth_mask"]
-        chaining = [f"long_tracks.{name}" for name in ("chaining", "per_frame", "moving_share", "selected")]
-        yield [*filters, *chaining, "long_tracks.from_matches"], "flow is null"
+        yield [*filters, "long_tracks.per_frame", "long_tracks.selected"], "flow is null"
     if not preset.chains_with_features:
         yield ["semantic"], "it needs long_tracks, features and a flow"
-    if not (preset.matches.chain or preset.long_tracks):
+    if not preset.matches.chain:
         yield ["matches.chain_appearance", "matches.chain_colour"], "matches.chain is false"
     if not preset.matches.rescue_gap:
         yield ["matches.rescue_factor"], "matches.rescue_gap is 0"
 
 
 def _of_features_and_depth(preset: ModelPreset) -> Rules:
+    reads_features = preset.optimize.losses_and_rule  # a plug-in may
     if not preset.features:
         checks = ["matches.appearance_threshold", "matches.appearance_gap", "matches.chain_appearance"]
         yield [*checks, "sparse.appearance_threshold"], "features is null"
-    elif not (preset.feature_maps or preset.optimize.losses_and_rule):  # a plug-in may read them
+    elif not (preset.feature_maps or reads_features):
         yield ["features"], "it has neither a flow nor sparse.appearance_threshold"
+    elif preset.long_tracks and preset.long_tracks.features and not (preset.filter_features or reads_features):
+        yield ["features"], "long_tracks.features replaces them, and no filter reads them"
     if not preset.depth:
         scales = ["model.median_depth", "model.prior_scale"]
         yield ["matches.depth_mask", "long_tracks.losses.prior", *scales], "it has no depth prior"
@@ -120,14 +117,6 @@ def _of_features_and_depth(preset: ModelPreset) -> Rules:
     for section, features in (("features", preset.features), ("sparse.mutual.features", mutual)):
         if isinstance(features, Vit) and features.resize != "omnimotion":
             yield [f"{section}.short_side"], f"{section}.resize is {features.resize}"
-
-
-def _of_chaining(preset: ModelPreset, section: str, options: WalkOptions) -> Rules:
-    if not options.boundary_radius:
-        yield [f"{section}.boundary_gain"], f"{section}.boundary_radius is 0"
-    if not preset.features:
-        names = "appearance_cost", "appearance_threshold", "step_appearance_threshold", "slip_fall"
-        yield [f"{section}.{name}" for name in names], "features is null"
 
 
 def _of_training(preset: ModelPreset) -> Rules:

@@ -57,10 +57,6 @@ class FlowMethod(Method):
         """Bytes of all flows of a video: two int16 per pixel and pair."""
         return count_pairs(size.frames, self.gaps) * (4 * size.pixels + 22) + NOTES
 
-    def is_composed(self, gap: int) -> bool:
-        """Whether flows over ``gap`` frames start from the sum of two shorter ones."""
-        return False
-
     def cost_in_memory(self, size: Size) -> tuple[float, float]:
         """The core seconds and megabytes of all flows of a cheap method."""
         return self.cost(size).seconds, self.disk(size) / 1e6
@@ -81,8 +77,10 @@ class Raft(FlowMethod):
         False,
         description="Refine each flow by a patch search at full resolution on the CPU. Tracks then drift less.",
     )
-    precision: Literal["float32", "float16", "bfloat16"] = Field(
-        "float32", description="Arithmetic of the convolutions. Correlation and positions stay in float32."
+    precision: Literal["auto", "float32", "float16", "bfloat16"] = Field(
+        "float32",
+        description="Arithmetic of the convolutions. auto: bfloat16 on a CPU that has it, except on Windows; else "
+        "float32. Correlation and positions stay in float32.",
     )
     batch: Runtime[PositiveInt] = Field(1, description="Frame pairs per network call. Larger values need more memory.")
     lookup: Runtime[Literal["auto", "volume", "sampled"]] = Field(
@@ -121,6 +119,7 @@ class Dis(FlowMethod):
     )
 
     def is_composed(self, gap: int) -> bool:
+        """Whether flows over ``gap`` frames start from the sum of two shorter ones."""
         return gap <= self.composed and gap % 2 == 0
 
     @property

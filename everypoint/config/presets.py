@@ -60,7 +60,7 @@ def overridden_preset(name: str, overrides: Mapping[str, Any], source: str) -> P
 def changed_preset(preset: Preset, changes: Mapping[str, Any], source: str, *, only_known: bool = False) -> Preset:
     """A preset with checked changes; see :func:`laid_over`."""
     if isinstance(preset, ModelPreset) and isinstance(changes.get("source"), str):
-        preset = _parsed(laid_over(preset, _taught_by(changes["source"], preset, source)), source)
+        preset = _parsed(laid_over(preset, _taught_by(changes["source"], source)), source)
     return _parsed(laid_over(preset, changes, only_known=only_known), source)
 
 
@@ -78,7 +78,7 @@ def _is_other_kind(section: Any, changes: Mapping[str, Any]) -> bool:
     return isinstance(section, Method) and changes.get("kind", section.kind) != section.kind
 
 
-def _taught_by(tracker: str, preset: ModelPreset, source: str) -> dict[str, Any]:
+def _taught_by(tracker: str, source: str) -> dict[str, Any]:
     """The changes for which ``source: TRACKER`` stands. They replace the tracker of an earlier ``source``."""
     changes: dict[str, Any] = {"flow": None}
     if tracker == "cotracker":
@@ -88,7 +88,7 @@ def _taught_by(tracker: str, preset: ModelPreset, source: str) -> dict[str, Any]
         changes["sparse"] = {"cotracker": None, "plugin": {"name": tracker}}
     else:
         raise ConfigError(f"{source}: unknown source {tracker!r}, {nearest(tracker, ['cotracker', *plugin_names()])}")
-    return changes | ({"long_tracks": {"raft": None}} if preset.long_tracks else {})
+    return changes
 
 
 def check_overrides_for_all(changes: Mapping[str, Any], source: str) -> None:

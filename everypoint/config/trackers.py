@@ -279,24 +279,29 @@ class ModelPreset(Preset):
         return self.features if needed else None
 
     @property
+    def track_features(self) -> FeatureMethod | None:
+        """The features that guide its long tracks."""
+        return (self.long_tracks.features or self.features) if self.long_tracks else None
+
+    @property
+    def filter_features(self) -> FeatureMethod | None:
+        """The features of the appearance check before its long tracks; None if the filter has no such check."""
+        checks_tracks = self.track_sources and self.sparse.appearance_threshold is not None
+        return self.features if self.long_tracks and (self.stored_flows or checks_tracks) else None
+
+    @property
     def has_cheap_flow(self) -> bool:
-        """Whether its flows can be computed while long tracks are chained. OmniMotion's filter needs stored ones."""
-        return self.flow is not None and self.flow.is_cheap and not (self.long_tracks and self.long_tracks.from_matches)
+        """Whether its flows can be computed while long tracks are chained."""
+        return self.flow is not None and self.flow.is_cheap
 
     @property
     def chains_with_features(self) -> bool:
         """Whether its long tracks come from flows and features. DINOv2's search needs that."""
-        return bool(self.long_tracks and self.features and self.flow)
+        return bool(self.track_features and self.flow)
 
     @property
     def semantic_search(self) -> SemanticOptions | None:
         return self.semantic if self.chains_with_features else None
-
-    @property
-    def long_tracks_need_device(self) -> bool:
-        """Whether RAFT or a trained tracker takes part in the long tracks."""
-        by_raft = bool(self.long_tracks and self.long_tracks.raft)
-        return by_raft or any(source.needs_device for source in self.track_sources.values())
 
     @property
     def track_sources(self) -> dict[str, MatchSource]:
@@ -320,11 +325,8 @@ class ModelPreset(Preset):
         return bool(self.sparse.tracks or isinstance(self.depth, DepthFiles))
 
     def fitted_size(self, size: tuple[int, int]) -> tuple[int, int]:
-        """The size (H, W) at which a new model's tracks are made in frames of ``size``; see also ``enlarge``.
-
-        Small frames are enlarged only if it learns from long tracks of cheap flows. Stored ones have the working size.
-        """
-        return enlarged_size(size, LARGEST_FOR_MODELS) if self.long_tracks and self.has_cheap_flow else size
+        """The size (H, W) at which a new model sees frames of ``size``. Long tracks need small ones enlarged."""
+        return enlarged_size(size, LARGEST_FOR_MODELS) if self.long_tracks else size
 
     def in_windows(self, frames: int) -> bool:
         """Whether a video of so many frames is fitted in temporal windows."""
@@ -358,10 +360,6 @@ class ModelPreset(Preset):
                 raise ValueError(f"a model of long tracks covers {MOST_FRAMES} frames: lower windows.frames")
             if self.flow is None and not self.track_sources:
                 raise ValueError("it has neither a flow nor a source of tracks in sparse, so there is nothing to learn")
-            if self.long_tracks.raft and self.long_tracks.from_matches:
-                raise ValueError("long_tracks.from_matches filters the flows of flow: set long_tracks.raft to null")
-            if self.long_tracks.raft and not (self.has_cheap_flow and self.flow.is_composed(2)):
-                raise ValueError("long_tracks.raft refines composed flows: set flow to {kind: dis, composed: 4}")
             if self.model.has_rays and (self.optimize.early_stop or self.optimize.max_seconds):
                 raise ValueError("its field learns last, so it cannot stop early; lower optimize.steps instead")
             return _needs_neighbours(self, self.flow) if self.flow else self

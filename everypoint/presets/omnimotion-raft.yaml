@@ -1,11 +1,8 @@
 description: A small OmniMotion that learns from RAFT's flows, checked by cycle consistency and DINOv2.
 tracker: model
-flow: {kind: raft, iterations: 8, warm_start: true, batch: 4, refine: true}
+flow: {kind: raft, iterations: 8, warm_start: true, batch: 4, refine: true, precision: auto}
 features: {kind: vit, model: dinov2-vits14}
-long_tracks:
-  enlarge: true
-  chaining: {cycle_threshold: 1.5, appearance_threshold: 0.3, step_appearance_threshold: 0.5, slip_fall: 0.3, refuse_leaps: true}
-semantic: null
+long_tracks: {features: {kind: resnet}}
 model:
   kind: field
   near: -1.0

@@ -45,6 +45,7 @@ class SlurmWorkflow(Workflow):
     cluster: Cluster
     driver: subprocess.Popen | None = None
     profile = "--workflow-profile", "slurm"
+    names_its_files = True  # False: Snakemake finds the Snakefile and the configuration in the folder
 
     def submit(self, *extra: str, modules: Path | None = MOCK_GPUS) -> None:
         """Start the driver as a process group of its own. It and its jobs can import from ``modules``.
@@ -52,7 +53,8 @@ class SlurmWorkflow(Workflow):
         Without modules they are forks, which start much sooner, but which SLURM can neither signal nor measure.
         """
         python = sys.executable if modules else forking_python()
-        start = [python, "-m", "snakemake", "-s", str(self.snakefile), "--configfile", "my.yaml"]
+        start = [python, "-m", "snakemake"]
+        start += ["-s", str(self.snakefile), "--configfile", "my.yaml"] if self.names_its_files else []
         # the profile as it is; only the pauses that spare a large cluster's controller are shorter
         start += [
             *self.profile,

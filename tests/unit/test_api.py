@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import gc
 import inspect
 import shutil
 import subprocess
 import sys
+import tempfile
 
 import cv2
 import numpy as np
@@ -24,6 +26,8 @@ from everypoint.errors import EverypointError
 from everypoint.pipeline.stages import frames as frames_stage
 from everypoint.pipeline.stages import queries as queries_stage
 from everypoint.pipeline.stages import tracks as tracks_stage
+from tests.shared import cached
+from tests.unit.correspondences.flow.scenes import shifted_texture
 from tests.unit.trackers.quick.short_steps import shorten_steps
 
 SIZE, FRAMES = (48, 64), 6
@@ -216,3 +220,15 @@ def test_tracks_print_as_one_line():
     seen = np.array([[True, True], [True, False]])
     tracks = everypoint.Tracks(np.zeros((2, 2, 2)), seen, seen * 1.0, np.zeros((2, 3)), ["a", "b"], (48, 64), 25.0)
     assert str(tracks) == "Tracks(points=2, frames=2, size=64x48, fps=25, visible=75%)"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("name", "options"), [("chain", {}), ("quick", {"features": None})])
+def test_a_tracker_computes_the_stored_flows_that_it_reads(name, options, tmp_path, monkeypatch):
+    flow = {"kind": "raft", "weights": str(cached("raft-things")), "iterations": 4, "gaps": [1]}
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    frames = shifted_texture(3, (128, 128), (2, 1))
+    found = everypoint.track(frames, [(0, 60, 60)], preset=name, options=options | {"flow": flow})
+    np.testing.assert_allclose(found.xy[:, 0], [(60, 60), (62, 61), (64, 62)], atol=0.5)
+    gc.collect()
+    assert not list(tmp_path.glob("everypoint-*"))

@@ -27,6 +27,7 @@ from everypoint.config.flow import FlowMethod, Raft
 from everypoint.config.matches import (
     AllTrackerMatches,
     CotrackerMatches,
+    MatchOptions,
     MatchSource,
     Mutual,
     PluginMatches,
@@ -34,9 +35,10 @@ from everypoint.config.matches import (
     XFeat,
 )
 from everypoint.config.presets import load_preset, preset_names
+from everypoint.correspondences.filter.checked import Rejections, UncheckedTracks, check_flows, check_tracks
+from everypoint.correspondences.filter.video import MatchVideo, feature_maps
 from everypoint.errors import ResourceError
 from everypoint.motion.files import save_model
-from everypoint.motion.inputs.long_tracks.chained import chained_tracks
 from everypoint.motion.inputs.sources.base import SparseVideo
 from everypoint.motion.training.pictures import Pictures
 from everypoint.pipeline.jobs.device import prepare
@@ -283,17 +285,16 @@ def _tracked(name: str, changes: dict[str, Any], device: Any, frames: np.ndarray
 
 
 @pytest.mark.slow
-def test_long_tracks_by_raft(tmp_path):
-    def work(device: Any, raft: dict[str, Any] | None) -> np.ndarray:
-        preset = load_preset("motion-model", {"motion-model": {"long_tracks": {"raft": raft, "per_frame": 20}}})
-        return chained_tracks(
-            FRAMES[:4], preset.flow, np.zeros((4, 1, 1, 0), np.int8), preset.long_tracks, 0, 1, device
-        ).xy
+def test_the_filter_before_long_tracks(tmp_path):
+    size, random = FRAMES.shape[1:3], np.random.default_rng(0)
+    store, features = constant_store(tmp_path, 4, size, (2, 1)), random.normal(size=(4, 3, 4, 2)).astype(np.float16)
+    tracks = UncheckedTracks.one_way(np.float32(random.uniform(0, 40, (4, 50, 2))), np.ones((4, 50), bool))
 
-    raft = {"weights": _raft(tmp_path, small=True), "iterations": 1}
-    expected, found = on_both(lambda device: work(device, raft))
-    assert np.allclose(found, expected, atol=1e-2)
-    assert not np.array_equal(expected, work("cpu", None))
+    def work(device: Any) -> np.ndarray:
+        flows = check_flows(MatchVideo(store, features, MatchOptions(appearance_gap=1), device), Rejections())
+        return np.append(flows, check_tracks(tracks, 1, feature_maps(features, size, device), 0.5, Rejections()))
+
+    np.testing.assert_array_equal(*on_both(work))
 
 
 @pytest.mark.slow

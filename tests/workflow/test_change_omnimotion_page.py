@@ -23,7 +23,7 @@ from tests.workflow.test_plugin_page import add_pan
 
 PAGE = "change-omnimotion.md"
 FUNCTIONS, DEPTH_LOSS, SCRIPT = page_blocks("python", PAGE)
-SMALL = small("omnimotion-fast", 6, long_tracks={"from_matches": True}, optimize={"log_every": 2})
+SMALL = small("omnimotion-fast", 6, optimize={"log_every": 2})
 
 
 def test_the_code_of_every_equation_exists():

@@ -62,10 +62,9 @@ def test_every_change_of_a_ready_experiment_has_an_effect(name, monkeypatch):
 
 
 def test_the_ladder_leads_to_omnimotion_raft():
-    rung = runs_of(parse_config(READY["omnimotion-ladder"]))["long-tracks"].preset
+    rung = runs_of(parse_config(READY["omnimotion-ladder"]))["resnet"].preset
     of_scale = {"optimize.steps", "optimize.per_frames"}
-    of_long_videos = {"flow.gaps", "flow.refine", "features.model", "long_tracks.chaining.cycle_threshold"}
-    of_long_videos.add("long_tracks.enlarge")
+    of_long_videos = {"flow.gaps", "flow.refine", "features.model", "flow.precision"}
     without_effect = {"matches.chain"}
     assert changed_options(load_preset("omnimotion-raft"), rung).keys() == of_scale | of_long_videos | without_effect
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import subprocess
 import sys
 import sysconfig
@@ -12,8 +13,11 @@ from pathlib import Path
 
 import pytest
 
+from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.stored_tracks import load_tracks
-from tests.workflow.conftest import ROOT, add_mp4, frames_of
+from tests.plugins import page_blocks
+from tests.workflow.conftest import ROOT, add_mp4, frames_of, truth_of
+from tests.workflow.test_chain_page import SHORT, configure, fetch_weights, rows_of
 
 pytestmark = pytest.mark.slow
 WORKFLOW = (
@@ -55,8 +59,10 @@ def everypoint(wheel, tmp_path_factory):
     )  # a path file there is not read: no editable install
     clean = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
 
-    def run(*arguments: str, cwd: Path, **environment: str) -> subprocess.CompletedProcess[str]:
-        command = [folder / "bin" / "everypoint", *arguments]
+    programs = {"everypoint": [folder / "bin" / "everypoint"], "snakemake": [python, "-m", "snakemake"]}
+
+    def run(*arguments: str, cwd: Path, program="everypoint", **environment: str) -> subprocess.CompletedProcess[str]:
+        command = [*programs[program], *arguments]
         return subprocess.run(command, cwd=cwd, env=clean | environment, capture_output=True, text=True, check=False)
 
     return run
@@ -80,3 +86,21 @@ def test_one_command_tracks_a_video(everypoint, tmp_path):
     assert run.returncode == 0, run.stdout + run.stderr
     assert (tmp_path / "results" / "report.html").is_file()
     assert load_tracks(tmp_path / "results/clip/tracks/chain/tracks.npz").xy.shape[0] == 5
+
+
+def test_the_readmes_commands_lead_from_three_videos_to_a_scored_report(everypoint, tmp_path):
+    fetch_weights()
+    scenes = "two_planes", "parallax", "occluder"
+    for name in scenes:
+        add_mp4(tmp_path, name, frames_of(name, 3))
+        points, occluded = truth_of(name, 3)
+        atomic.save_npz(tmp_path / f"{name}.annotations.npz", points=points, occluded=occluded)
+    block = next(text for text in page_blocks("sh", "../README.md") if "everypoint init" in text)
+    for program, *arguments in (shlex.split(line, comments=True) for line in block.splitlines()[:2]):
+        run = everypoint(*arguments, cwd=tmp_path, program=program)
+        assert run.returncode == 0, run.stdout + run.stderr
+        assert "WARNING" not in run.stdout + run.stderr
+        configure(tmp_path, {"overrides": {"all": SHORT}, "overlay": {"enabled": False}})
+    rows = rows_of(tmp_path / "results/metrics.csv")
+    assert {row["video"] for row in rows if float(row["average_jaccard"]) > 0.2} == set(scenes)
+    assert "Rejected by the appearance check" in (tmp_path / "results/report.html").read_text("utf-8")

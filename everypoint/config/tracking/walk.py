@@ -1,4 +1,4 @@
-"""Options of multi-interval flow chaining."""
+"""The thresholds and costs of multi-interval flow chaining. Its callers fix them, and no configuration has them."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from typing import Annotated
 
 from pydantic import Field, PositiveFloat, PositiveInt
 
-from everypoint.config.base import Added, Options
+from everypoint.config.base import Options
 from everypoint.config.flow import POWERS
 
 
@@ -29,18 +29,3 @@ class WalkOptions(Options):
         0.1, description="A candidate is rejected if its cosine with the query is below this ..."
     )
     step_appearance_threshold: float = Field(0.3, description="... and that with the previous position below this.")
-    boundary_radius: Annotated[float, Field(ge=0)] = Field(
-        0.0,
-        description="At motion boundaries, flows up to this many pixels around a point compete for it. 0 uses its own.",
-    )
-    boundary_gain: Annotated[float, Field(gt=0, le=1)] = Field(
-        0.6, description="A neighbouring flow wins if its patches differ by less than this share of the point's own."
-    )
-    slip_fall: Annotated[float, Field(ge=0)] = Field(
-        0.0,
-        description="A step in which the similarity to the query (cosine) falls by more than this, while the pixels "
-        "change too, counts as drift onto another surface. 0 disables the check.",
-    )
-    refuse_leaps: Added[bool] = Field(
-        False, description="Reject a step over several frames if the frame-to-frame flows lead elsewhere."
-    )

@@ -32,24 +32,17 @@ class ChainedPair(NamedTuple):
     direct: Tensor  # bool [H * W], the flow is the direct one
 
 
-def chained_pairs(
-    video: MatchVideo, i: int, targets: Sequence[int], chosen: Tensor | None = None
-) -> Iterator[tuple[int, ChainedPair]]:
-    """Yield (j, pair) for all ``targets`` j: first forward in time from frame i, then backward.
-
-    With the flat indices ``chosen`` [N], a pair has only those pixels.
-    """
+def chained_pairs(video: MatchVideo, i: int, targets: Sequence[int]) -> Iterator[tuple[int, ChainedPair]]:
+    """Yield (j, pair) for all ``targets`` j: first forward in time from frame i, then backward."""
     for direction in (1, -1):
         wanted = {j for j in targets if (j - i) * direction > 0}
         if wanted:
-            yield from _walk(video, i, direction, wanted, chosen)
+            yield from _walk(video, i, direction, wanted)
 
 
-def _walk(
-    video: MatchVideo, i: int, direction: int, wanted: set[int], chosen: Tensor | None
-) -> Iterator[tuple[int, ChainedPair]]:
+def _walk(video: MatchVideo, i: int, direction: int, wanted: set[int]) -> Iterator[tuple[int, ChainedPair]]:
     image, last = video.image(i).reshape(3, -1).T, max(wanted, key=lambda j: (j - i) * direction)
-    pixels, image = (video.pixels, image) if chosen is None else (video.pixels[chosen], image[chosen])
+    pixels = video.pixels
     flow = torch.zeros_like(pixels)
     ok = torch.ones(len(flow), dtype=torch.bool, device=flow.device)
     for j in range(i + direction, last + direction, direction):
@@ -57,7 +50,7 @@ def _walk(
         none = torch.zeros_like(ok)
         cycle = occluded = vetoed = none
         if video.store.has(i, j) and video.store.has(j, i):
-            classes = video.classes(i, j, chosen)
+            classes = video.classes(i, j)
             cycle, occluded, vetoed = classes.cycle, classes.occluded, classes.vetoed
             flow = torch.where((cycle | occluded)[:, None], classes.target - pixels, flow)
         target = pixels + flow

@@ -23,17 +23,16 @@ class FlowCache:
         size: (H, W) of the frames.
         grids: int [P, 2], (h, w) of each flow.
         megabytes: of memory, which is taken as it fills.
-        never_drop: how many of the first flows stay, whatever the memory.
     """
 
-    def __init__(self, size: tuple[int, int], grids: np.ndarray, megabytes: float, never_drop: int = 0) -> None:
+    def __init__(self, size: tuple[int, int], grids: np.ndarray, megabytes: float) -> None:
         self._sides = np.asarray(grids, np.int64).reshape(-1, 2)[:, ::-1].copy()  # (w, h)
         self._scale = (self._sides / size[::-1]).astype(np.float32)
         self._lengths = self._sides.prod(axis=1)  # all sizes and places count vectors
         ends, total = self._lengths.cumsum(), int(self._lengths.sum())
         capacity = min(int(1e6 * megabytes / 4), total)
         fitting = int(np.searchsorted(ends, (1 - PASSING) * capacity, side="right"))
-        self.staying = len(ends) if total == capacity else max(never_drop, fitting)  # so many stay, from the first on
+        self.staying = len(ends) if total == capacity else fitting  # so many stay, from the first on
         self._first = ends - self._lengths  # where each flow begins
         self._begin = self._next = int(self._lengths[: self.staying].sum())  # of the ring for passing flows
         self._nodes = np.empty(max(capacity, self._begin + self._lengths.max(initial=0)), np.int32)  # (x, y) as int16

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from itertools import groupby
-from typing import TYPE_CHECKING
 
 import cv2
 import numpy as np
@@ -17,9 +16,6 @@ from everypoint.correspondences.flow.base import CoarseFlows, FlowSession
 from everypoint.correspondences.flow.coarse import CoarseFlow, pack, unpack
 from everypoint.correspondences.flow.flow_cache import FlowCache
 from everypoint.errors import ArtifactError
-
-if TYPE_CHECKING:
-    from everypoint.correspondences.flow.raft.composed import ComposedRaft
 
 
 def _gap(pair: tuple[int, int]) -> int:
@@ -54,7 +50,6 @@ class LiveFlows:
         options: of a cheap method.
         plan: targets of every source frame, see :func:`everypoint.correspondences.flow.pairs.plan_pairs`.
         megabytes: flows held in memory. Dropped flows are computed again, with equal results.
-        network: computes the flows of ``options.composed`` instead. These are never dropped.
     """
 
     def __init__(
@@ -63,16 +58,15 @@ class LiveFlows:
         options: FlowMethod,
         plan: Mapping[int, Sequence[int]],
         megabytes: float = HELD_MB,
-        network: ComposedRaft | None = None,
     ) -> None:
         cv2.setNumThreads(1)  # for good: DIS promises equal flows for equal numbers of threads only
         self.size: tuple[int, int] = tuple(frames.shape[1:3])
         self.frames = len(frames)
         self.computed = 0  # flows, also those computed again
-        self._frames, self.options, self._network = frames, options, network
+        self._frames, self.options = frames, options
         self._session = _open_session(frames, options)
         pairs = [(i, j) for i, targets in plan.items() for j in targets]
-        self._pairs = sorted(pairs, key=lambda pair: (not self._of_network(pair), _gap(pair), pair))
+        self._pairs = sorted(pairs, key=lambda pair: (_gap(pair), pair))
         self._number = {pair: number for number, pair in enumerate(self._pairs)}
         sources, targets = np.array(self._pairs, int).reshape(-1, 2).T
         gaps, column = np.unique(targets - sources, return_inverse=True)
@@ -80,11 +74,7 @@ class LiveFlows:
         self._column[gaps] = np.arange(len(gaps))
         self._table = np.full((self.frames, len(gaps) + 1), -1)  # the numbers of all pairs, by source and gap
         self._table[sources, column] = np.arange(len(pairs))
-        by_network = sum(map(self._of_network, pairs))
-        grids = by_network * [network and network.grid] + [
-            self._session.grid(_gap(of)) for of in self._pairs[by_network:]
-        ]
-        self.held = FlowCache(self.size, np.array(grids), megabytes, by_network)
+        self.held = FlowCache(self.size, np.array([self._session.grid(_gap(of)) for of in self._pairs]), megabytes)
 
     def has(self, source: int, target: int) -> bool:
         """Whether the plan contains the flow source -> target."""
@@ -136,10 +126,10 @@ class LiveFlows:
         """Whether all flows are in memory, so that several threads may read them."""
         return bool(self.held.has(np.arange(len(self._pairs))).all())
 
-    def prepare(self, threads: int, *, with_network: bool = False) -> None:
-        """Compute the cheap flows that stay in memory, on several threads, and then perhaps those of the network."""
+    def prepare(self, threads: int) -> None:
+        """Compute the flows that stay in memory, on several threads."""
         missing = np.flatnonzero(~self.held.has(np.arange(self.held.staying)))
-        pairs = [pair for pair in (self._pairs[number] for number in missing) if not self._of_network(pair)]
+        pairs = [self._pairs[number] for number in missing]
         sessions = [_open_session(self._frames, self.options) for _ in range(threads)]  # a search serves one thread
         with ThreadPoolExecutor(threads) as pool, Progress(len(pairs), "flows", unit="pairs") as progress:
             for _, same in groupby(pairs, key=_gap):  # longer flows start from shorter ones
@@ -149,8 +139,6 @@ class LiveFlows:
                     list(pool.map(self._hold_several, sessions, parts))
                     self.computed += len(some)
                     progress.advance(len(some))
-        for pair in filter(self._of_network, self._pairs) if with_network else ():
-            self._coarse(*pair)
 
     def _hold_several(self, session: CoarseFlows, pairs: Sequence[tuple[int, int]]) -> None:
         """Compute flows that stay in memory, with a session of its own. Other threads read only shorter ones."""
@@ -163,10 +151,6 @@ class LiveFlows:
         for pair in pairs:
             self.held.put(self._number[pair], session.coarse(*pair, read))
 
-    def _of_network(self, pair: tuple[int, int]) -> bool:
-        """Whether the network computes this flow."""
-        return self._network is not None and self.options.is_composed(_gap(pair))
-
     def _holds(self, number: int | None) -> bool:
         """Whether a flow is in memory; None stands for a pair that is not planned, but on the way to one that is."""
         return number is not None and bool(self.held.has(number))
@@ -176,11 +160,7 @@ class LiveFlows:
         number = self._number.get((source, target))
         if self._holds(number):
             return self.held.flow(number)
-        if self._of_network((source, target)):
-            middle = (source + target) // 2
-            found = self._network.flow((source, target), self._coarse(source, middle), self._coarse(middle, target))
-        else:
-            found = self._session.coarse(source, target, self._coarse)
+        found = self._session.coarse(source, target, self._coarse)
         if number is not None:
             self._hold(number, found)
         return found

@@ -37,10 +37,10 @@ from everypoint.config.cost import (
 )
 from everypoint.config.cotracker_cost import source_cost
 from everypoint.config.features import ResNet
-from everypoint.config.flow import count_pairs
+from everypoint.config.flow import POWERS, count_pairs
 from everypoint.config.matches import CotrackerMatches, MatchSource, SparseOptions
 from everypoint.config.trackers import TRAINED, TRAINED_MB, DraftPreset, ModelPreset, Preset, WalkPreset
-from everypoint.config.tracking.long_tracks import JOINED_ABOVE
+from everypoint.config.tracking.long_tracks import JOINED_ABOVE, SPAN_FRAMES
 from everypoint.config.tracking.semantic import KEPT_WINDOWS
 from everypoint.trackers.windows.ranges import sliding_windows, windows_of
 
@@ -170,6 +170,27 @@ def _fitted(size: Size, preset: ModelPreset) -> Size:
     return Size(size.frames, *preset.fitted_size((size.height, size.width)))
 
 
+def source_tracks(size: Size, source: MatchSource) -> Cost:
+    """The whole tracks of one source, which are in memory twice while they are joined."""
+    own, disk = _source(size, source, TRAINED_MB if source.needs_device else 0), _tracks_bytes(size, source)
+    return Cost(own.seconds, TORCH_MB + own.megabytes + 2 * disk / 1e6, disk=disk + NOTES)
+
+
+def _tracks_bytes(size: Size, source: MatchSource) -> float:
+    """Of the grids that a tracker follows. A file is assumed to have one grid of 100 x 100 points."""
+    grids = math.ceil(size.frames / getattr(source, "query_stride", size.frames))
+    return 13 * size.frames * grids * getattr(source, "grid", 100) ** 2
+
+
+def filtering(size: Size, preset: ModelPreset) -> Cost:
+    """The checks before long tracks, and their masks of one bit per pixel and flow."""
+    pairs = min(_pairs(size, preset), count_pairs(size.frames, POWERS)) if preset.stored_flows else 0
+    tracks = sum(_tracks_bytes(size, source) for source in preset.track_sources.values())
+    masks = pairs * size.pixels / 8 + tracks / 13
+    memory = TORCH_MB + 800 * size.megapixels + (masks + tracks) / 1e6
+    return Cost(0.4 * pairs * size.megapixels + 2e-7 * tracks, memory, single=0.003 * pairs, disk=masks + NOTES)
+
+
 def long_tracks(size: Size, preset: ModelPreset) -> Cost:
     """Their networks and their chaining in one job."""
     first, then = networks(size, preset), chaining(size, preset)
@@ -178,61 +199,43 @@ def long_tracks(size: Size, preset: ModelPreset) -> Cost:
 
 
 def networks(size: Size, preset: ModelPreset) -> Cost:
-    """ResNet, DINOv2, RAFT and the trained trackers of long tracks."""
-    megapixels = _fitted(size, preset).megapixels
-    pixels, seconds, memory, disk = size.frames * megapixels, 0.0, 0.0, 0.0
-    for name in preset.track_sources.keys() - {"tracks"}:
-        own = _source(size, preset.track_sources[name], TRAINED_MB)
-        seconds += own.seconds
-        memory += own.megabytes
-    if isinstance(preset.features, ResNet):
-        seconds += 0.7 * pixels
-        memory += 7 * pixels
-        disk += 7e6 * pixels
-    if preset.long_tracks.raft:
-        seconds += 26 * pixels  # four flows per frame, and its encoding
-        memory += 400 + 30 * min(size.frames, preset.long_tracks.span) * megapixels
-        disk += 12e6 * pixels
-    if direct := preset.long_tracks.direct:
-        spans = sliding_windows(size.frames, preset.long_tracks.span)
-        seconds += len(spans) * direct.seconds(len(spans[0]))
-        memory += direct.megabytes(len(spans[0]))
-        disk += len(spans) * direct.disk(len(spans[0]))
+    """ResNet and DINOv2 of long tracks."""
+    pixels, seconds, memory, disk = size.frames * _fitted(size, preset).megapixels, 0.0, 0.0, 0.0
+    if isinstance(preset.track_features, ResNet):
+        seconds, memory, disk = 0.7 * pixels, 7 * pixels, 7e6 * pixels
     if search := preset.semantic_search:
         seconds += search.seconds(size)
         memory += search.megabytes(size)
         disk += search.disk(size)
-    host = (0.8 if preset.long_tracks.raft else 0.1) * pixels
-    return Cost(seconds, TORCH_MB + memory, single=host, disk=disk)
+    return Cost(seconds, TORCH_MB + memory, single=0.1 * pixels, disk=disk)
 
 
 def chaining(size: Size, preset: ModelPreset) -> Cost:
     """The rest of long tracks. Two windows of flows are in memory at a time."""
     disk, size = _long_tracks_bytes(size, preset), _fitted(size, preset)
-    span, seconds, memory = min(size.frames, preset.long_tracks.span), 0.0, 0.0
+    span, seconds, memory = min(size.frames, SPAN_FRAMES), 0.0, 0.0
     if preset.has_cheap_flow:
         seconds, memory = _live_flows(size._replace(frames=span), WalkPreset(flow=preset.flow))
         seconds *= size.frames / span
     elif preset.flow:
-        memory = min(HELD_MB, 4 * size.megapixels * count_pairs(span, preset.long_tracks.chaining.intervals))
+        memory = min(HELD_MB, 4 * size.megapixels * count_pairs(span, POWERS))
     memory *= min(2, size.frames / span)
+    memory += filtering(size, preset).disk / 1e6  # its masks
     positions, single = preset.long_tracks.per_frame * size.frames * span, 0.0
-    if preset.features is not None:  # the discriminant features, and the searches for lost tracks
+    if preset.track_features is not None:  # the discriminant features, and the searches for lost tracks
         single = (0.06 * size.frames + 1e-5 * positions * (size.frames > JOINED_ABOVE)) * size.megapixels
         memory += 7 * (size.frames + min(size.frames, 32)) * size.megapixels
     if preset.flow and preset.long_tracks.selected:  # the selection, as if the camera stood still
-        sampled = preset.long_tracks.selected * span * len(sliding_windows(size.frames, preset.long_tracks.span))
+        sampled = preset.long_tracks.selected * span * len(sliding_windows(size.frames, SPAN_FRAMES))
         single += 1e-4 * min(positions, sampled)
-    if direct := preset.long_tracks.direct:
-        memory += direct.disk(span) / 1e6
     return Cost(seconds + 2e-5 * positions, TORCH_MB + 300 + memory + 3 * disk / 1e6, single=single, disk=disk)
 
 
 def _long_tracks_bytes(size: Size, preset: ModelPreset) -> float:
     """Of the tracks, their compact and taught features and their luma, and of DINOv2's key frames."""
-    options, images = preset.long_tracks, _fitted(size, preset).pixels * (1.25 if preset.features else 0.75)
+    options, images = preset.long_tracks, _fitted(size, preset).pixels * (1.25 if preset.track_features else 0.75)
     return (
-        size.frames * (options.per_frame * (9 * min(size.frames, options.span) + 8) + images)
+        size.frames * (options.per_frame * (9 * min(size.frames, SPAN_FRAMES) + 8) + images)
         + (preset.semantic_search.disk(size) if preset.semantic_search else 0)
         + NOTES
     )

@@ -38,8 +38,10 @@ LOWER = {
     "depth": _SHORTER,
     "sparse": f"sparse.cotracker.points_at_once, sparse.alltracker.memory_gib, sparse.per_pair, {_SHORTER}",
     "matches": f"matches.budget_mb, matches.per_pair, {_SHORTER}",
-    "networks": f"sparse.cotracker.points_at_once, long_tracks.span, {_SHORTER}",
-    "long_tracks": f"long_tracks.span, long_tracks.per_frame, {_SHORTER}",
+    "source_tracks": f"sparse.cotracker.points_at_once, sparse.alltracker.memory_gib, {_SHORTER}",
+    "filter": _SHORTER,
+    "networks": _SHORTER,
+    "long_tracks": f"long_tracks.per_frame, {_SHORTER}",
     "window": "windows.frames or frames.max_side",
     "pseudo_depth": _SHORTER,
     "optimize": "matches.budget_mb, or the draws of a step (model.sampler.batch, or model.sampler.pairs and"

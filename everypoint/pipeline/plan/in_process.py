@@ -24,7 +24,7 @@ from everypoint.base.numerics.modes import default_modes
 from everypoint.config.extensions.functions import passed_functions
 from everypoint.config.extensions.used import plugins_in
 from everypoint.config.load import parse_config
-from everypoint.config.trackers import ModelPreset
+from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.variants import runs_of
 from everypoint.correspondences.flow.stored import frames_hash
 from everypoint.data.video.decoding.decode import STILL_FPS
@@ -74,7 +74,6 @@ def fit(
     with borrowed_gpu(footage.config.device) as device, contextlib.ExitStack() as cleaning:
         work, footage = folder or cleaning.enter_context(scratch_folder()), footage.on(device)
         warn_of_fit(footage, name, preset)
-        tracks = Step(stage_named("tracks"), Video.of(footage), Recipe(jobs_of(name, preset)))
         given: dict[str, Any] = {"objects": None, "labels": labels}
         if folder or store:
             (kept := Store.of(work, store)).register(work)
@@ -82,12 +81,30 @@ def fit(
             given |= {"store": kept, "frames": _frames_key(footage), "objects_key": objects_key}
         with _in_callers_process():
             runner = Runner(replace(footage, frames=frames), work, processors(), **given)
-            inputs = runner.input_paths({of: one for of, one in tracks.inputs().items() if of in tracks.job.inputs})
+            inputs = _tracker_inputs(runner, footage, name, preset)
         clip = Clip.of(footage, name, preset, **inputs, reuse=reuse)
         clip.model.inference = stored_options(preset, footage)  # a model in the folder may have had others
         if isinstance(clip.model, WindowedModel):  # its files are read on demand
             weakref.finalize(clip.model, cleaning.pop_all().close)
         return clip
+
+
+@default_modes()
+def with_stored_inputs(footage: Footage, name: str, preset: Preset, *, reuse: bool = True) -> Clip:
+    """The clip of a tracker that reads stored flows, such as RAFT's. They are computed into a temporary folder."""
+    with borrowed_gpu(footage.config.device) as device, contextlib.ExitStack() as cleaning:
+        work, footage = cleaning.enter_context(scratch_folder()), footage.on(device)
+        with _in_callers_process():
+            inputs = _tracker_inputs(Runner(footage, work, processors()), footage, name, preset)
+        clip = Clip.of(footage, name, preset, **inputs, reuse=reuse)
+        weakref.finalize(clip.tracker, cleaning.pop_all().close)  # the files are read on demand
+        return clip
+
+
+def _tracker_inputs(runner: Runner, footage: Footage, name: str, preset: Preset) -> dict[str, Any]:
+    """Run the stages that come before a preset's tracker, and return the paths of their results."""
+    tracks = Step(stage_named("tracks"), Video.of(footage), Recipe(jobs_of(name, preset)))
+    return runner.input_paths({of: one for of, one in tracks.inputs().items() if of in tracks.job.inputs})
 
 
 @default_modes()

@@ -49,8 +49,9 @@ class Plan(Rules):
 
     def _targets(self, step: Step) -> Iterator[Result]:
         stage, path = step.stage, functools.partial(self.videos.path, step.video.name)
-        if "matches" in stage.inputs and "matches" in step.inputs():  # the report shows what their filter has kept
-            yield path("matches", step.job.training_data.key, file="filter.json")
+        fits_whole = stage.name == "optimize" and "windows" not in step.inputs()
+        if fits_whole and (job := step.recipe.filter_job):  # the report shows what it has rejected
+            yield path(job.stage, job.key, file="filter.json")
         for name in stage.targets(step) if stage.targets else stage.outputs.values() or [""]:
             yield path(stage.name, step.key, file=name) if stage.outputs else path(stage.name, step.key, name)
 
@@ -64,11 +65,11 @@ class Plan(Rules):
         return UserDict({name: videos.entry(name) for video in videos.streamed for name in videos.parts(video)})
 
     def report_presets(self) -> dict[str, Any]:
-        """Of each preset: its description, weights, the key of its matches (or None), and its jobs' logs."""
+        """Of each preset: its description, weights, the key of its filter (or None), and its jobs' logs."""
         return {name: self._report_preset(name, preset) for name, preset in self.presets.items()}
 
     def _report_preset(self, name: str, preset: Preset) -> dict[str, Any]:
-        matches = next((job.key for job in self.recipes[name].jobs if job.stage == "matches"), None)
+        matches = (job := self.recipes[name].filter_job) and job.key
         logs = [*([] if reads_windows(preset) else ["extract"]), *self._logs(name)]
         weights = [(section or "tracks", name) for section, name in preset.weights_used()]
         weights += [("objects", self.config.objects.weights)] * any(map(self.has_objects, self.videos.entries))

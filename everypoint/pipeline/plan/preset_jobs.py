@@ -13,9 +13,11 @@ from typing import Any
 from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.config.base import Method
 from everypoint.config.depth import DepthFiles
-from everypoint.config.effects import why_ignored
+from everypoint.config.effects import THRESHOLDS, why_ignored
 from everypoint.config.extensions.used import declared_inputs
 from everypoint.config.features import ResNet
+from everypoint.config.matches import CotrackerMatches
+from everypoint.config.presets import changed_preset
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.variants import Run
 from everypoint.errors import ConfigError, nearest
@@ -103,19 +105,43 @@ def _matches(preset: ModelPreset) -> Job:
     return _with_settings(job, preset, "matches", "sparse.appearance_threshold")
 
 
+def _source_tracks(preset: ModelPreset, name: str) -> Job:
+    if name == "cotracker":  # its threshold belongs to the filter, so that another one does not track again
+        default = {"cycle_threshold": CotrackerMatches.model_fields["cycle_threshold"].default}
+        preset = changed_preset(preset, {"sparse": {name: default}}, name)
+    source, file = preset.sparse.sources[name], _track_file(preset) if name == "tracks" else None
+    options, runtime = {"source": {name: source.depends()}}, {"source": {name: source.runtime()}}
+    return _with_settings(Job("source_tracks", name, preset, options, runtime, {}, file), preset, f"sparse.{name}")
+
+
+def _filter(preset: ModelPreset, correspondences: Mapping[str, Any], name: str) -> Job:
+    """The job that checks the results of the jobs ``correspondences``, which are given by their arguments."""
+    options = {
+        "matches": preset.matches.model_dump(include=set(THRESHOLDS)) if preset.stored_flows else {},
+        "cycle_thresholds": [getattr(source, "cycle_threshold", 0.0) for source in preset.track_sources.values()],
+        "appearance_threshold": preset.sparse.appearance_threshold,
+    }
+    inputs = _given(**correspondences, features=_method("features", preset.filter_features))
+    sections = "matches", "sparse.appearance_threshold", "sparse.cotracker.cycle_threshold"
+    return _with_settings(Job("filter", name, preset, options, {}, inputs), preset, *sections)
+
+
 def _long_tracks(preset: ModelPreset) -> Job:
-    # The job needs ResNet's deeper stages too, so stored features save nothing. Only the filter reads them.
-    runs_resnet = isinstance(preset.features, ResNet) and not (preset.long_tracks and preset.long_tracks.from_matches)
-    flow, features = _method("flow", preset.stored_flows.get("flow")), _method("features", preset.feature_maps)
-    inputs = _given(flow=flow, features=None if runs_resnet else features)
     name = preset.flow.kind if preset.flow else next(iter(preset.track_sources))
-    job = Job("long_tracks", name, preset, {}, {}, inputs, _track_file(preset))
-    sections = "long_tracks", "flow", "features", "sparse", "semantic", "matches"
-    return _with_settings(job, preset, *sections, besides="long_tracks.losses")
+    sources = [_source_tracks(preset, source) for source in preset.track_sources]
+    inputs = _given(flow=_method("flow", preset.stored_flows.get("flow")), source_tracks=sources)
+    if inputs:  # a cheap flow is never stored, and is checked only while it is chained
+        inputs["masks"] = _filter(preset, inputs, name)
+    if not isinstance(preset.track_features, ResNet):  # whose deeper stages the job needs too, so it runs that itself
+        inputs |= _given(features=_method("features", preset.track_features))
+    job = Job("long_tracks", name, preset, {}, {}, inputs)
+    return _with_settings(job, preset, "long_tracks", "flow", "features", "semantic", besides="long_tracks.losses")
 
 
 def optimize_job(name: str, preset: ModelPreset) -> Job:
     """The job that fits the model of a preset."""
+    if not (preset.model.track_training or preset.model.match_training):
+        raise ConfigError(f"{name} has a model of kind {preset.model.kind}", "it is no longer trained", "use lattice")
     data = _long_tracks(preset) if preset.long_tracks else _matches(preset)
     inputs = _given(**{data.stage: data}, depth=_method("depth", preset.depth_prior))
     known = {*preset.optimize.extra_losses, *preset.optimize.losses_and_rule}

@@ -9,9 +9,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.flows import FlowStore
 from everypoint.base.artifacts.long_tracks import save_long_tracks
-from everypoint.base.artifacts.runs.notes import write_source_notes
 from everypoint.base.artifacts.video import load_frames, load_meta
 from everypoint.config.base import Options
 from everypoint.config.features import ResNet
@@ -20,7 +20,8 @@ from everypoint.config.tracking.long_tracks import MOST_FRAMES
 from everypoint.errors import InputError
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.stages.framework.declaration import JOB, JOB_OPTIONS, SEED, Role, Stage, job_file, job_files
+from everypoint.pipeline.stages.filter import FLOWS, TRACKS
+from everypoint.pipeline.stages.framework.declaration import JOB, JOB_OPTIONS, SEED, Role, Stage
 from everypoint.pipeline.stages.framework.job import Job
 
 if TYPE_CHECKING:
@@ -39,31 +40,35 @@ def run(
     threads: int,
     flow: Sequence[str] = (),
     features: str | None = None,
-    file: Path | None = None,
+    source_tracks: Sequence[str] = (),
+    masks: str | None = None,
     networks: str | None = None,
 ) -> None:
     """Write ``long_tracks.npz``.
 
-    ``job`` holds the preset. ``flow`` lists the shards of stored flows, and ``file`` is the user's file of tracks.
-    ``networks`` is the folder of the stage networks, if that has run.
+    ``job`` holds the preset. ``flow`` lists the shards of stored flows, and ``source_tracks`` the files of other
+    trackers. The stage filter has made their ``masks``. ``networks`` is the folder of that stage, if it has run.
     """
     preset: ModelPreset = job.of
-    video = open_video(frames, file)
+    video = open_video(frames)
     place = prepare("cpu" if networks else device, threads)
 
     from everypoint.correspondences.features.stored import load_features
+    from everypoint.correspondences.filter.checked import FlowMasks
     from everypoint.motion.inputs.long_tracks.assembly import long_tracks_of
+    from everypoint.motion.inputs.long_tracks.flows import FilteredFlows
     from everypoint.motion.inputs.long_tracks.networks import Networks, StoredNetworks
 
-    outputs = StoredNetworks(video, preset, Path(networks)) if networks else Networks(video, preset, seed, place)
-    store = FlowStore([Path(shard) for shard in flow]) if flow else None
+    outputs = StoredNetworks(video, preset, Path(networks)) if networks else Networks(video, preset, place)
+    passed = atomic.load_npz(masks) if masks else {}
+    store = FlowStore([Path(shard) for shard in flow])
+    flows = FilteredFlows(store, FlowMasks(passed[FLOWS], store)) if flow else preset.flow
+    given = ((atomic.load_npz(path, ["xy"])["xy"], passed[TRACKS.format(n)]) for n, path in enumerate(source_tracks))
     maps = load_features(features) if features else None
-    tracks = long_tracks_of(outputs, store, maps, seed, threads)
-    write_source_notes(Path(output).parent, outputs.notes)
-    save_long_tracks(output, tracks)
+    save_long_tracks(output, long_tracks_of(outputs, flows, given, maps, seed, threads))
 
 
-def open_video(frames: str, file: Path | None) -> SparseVideo:
+def open_video(frames: str, file: Path | None = None) -> SparseVideo:
     """The stored frames with the user's file of tracks. Raises :class:`InputError` for a video that is too long."""
     folder = Path(frames).parent
     meta = load_meta(folder)
@@ -78,20 +83,18 @@ def open_video(frames: str, file: Path | None) -> SparseVideo:
 
 def networks_of(preset: ModelPreset) -> list[Options]:
     """The options of the networks that take part in long tracks. ResNet runs here for its deeper stages."""
-    resnet = preset.features if isinstance(preset.features, ResNet) else None
-    raft = preset.long_tracks.raft if preset.long_tracks else None
-    return [*preset.track_sources.values(), *filter(None, (raft, preset.semantic_search, resnet))]
+    resnet = preset.track_features if isinstance(preset.track_features, ResNet) else None
+    return [network for network in (preset.semantic_search, resnet) if network]
 
 
 STAGE = Stage(
     __name__,
     per="key",
     role=Role.EXPENSIVE,
-    inputs={"flow": "flow", "features": "features"},
+    inputs={"flow": "flow", "features": "features", "source_tracks": "source_tracks", "masks": "filter"},
     outputs={"long_tracks": "long_tracks.npz"},
     options=JOB_OPTIONS | SEED,
-    files=job_files,
-    arguments=JOB | {"file": job_file},
+    arguments=JOB,
     weights=lambda _, job: networks_of(job.of),
     cost=lambda step: costs.long_tracks(step.video.size, step.job.of),
     imports=("everypoint.motion.fit", "everypoint.trackers.clip"),

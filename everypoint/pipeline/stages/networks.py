@@ -10,29 +10,20 @@ from pathlib import Path
 
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.stages.framework.declaration import JOB, JOB_OPTIONS, SEED, Role, Stage, job_file, job_files
+from everypoint.pipeline.stages.framework.declaration import JOB, JOB_OPTIONS, Role, Stage
 from everypoint.pipeline.stages.framework.job import Job
 from everypoint.pipeline.stages.long_tracks import VERSION as VERSION
 from everypoint.pipeline.stages.long_tracks import networks_of, open_video
 
 
-def run(
-    *,
-    frames: str,
-    job: Job,
-    seed: int,
-    output: str,
-    device: str,
-    threads: int,
-    file: Path | None = None,
-) -> None:
-    """Write the outputs of ResNet, DINOv2, RAFT and trained trackers into the folder ``output``."""
-    video = open_video(frames, file)
+def run(*, frames: str, job: Job, output: str, device: str, threads: int) -> None:
+    """Write the outputs of ResNet and DINOv2 into the folder ``output``."""
+    video = open_video(frames)
     place = prepare(device, threads)
 
     from everypoint.motion.inputs.long_tracks.networks import Networks
 
-    Networks(video, job.of, seed, place).write_all(Path(output), threads)
+    Networks(video, job.of, place).write_all(Path(output))
 
 
 STAGE = Stage(
@@ -41,9 +32,8 @@ STAGE = Stage(
     role=Role.EXPENSIVE,
     part_of="long_tracks",
     kept=(),
-    options=JOB_OPTIONS | SEED,
-    files=job_files,
-    arguments=JOB | {"file": job_file},
+    options=JOB_OPTIONS,
+    arguments=JOB,
     weights=lambda _, job: networks_of(job.of),
     gpu_speed=30.0,
     needs_device=lambda step: step.cost().seconds > 0,

@@ -57,12 +57,7 @@ def test_the_published_presets_do_not_enlarge(name):
     assert load_preset(name).fitted_size((256, 256)) == (256, 256)
 
 
-@pytest.mark.slow
-def test_the_tracks_of_stored_flows_are_enlarged_on_request():
-    def tracks(enlarge):
-        options = small("cadex-fast", 1, long_tracks={"from_matches": True, "enlarge": enlarge})
-        return everypoint.fit(images(frames=4), "cadex-fast", options=options).network.long_tracks
-
-    plain, large = tracks(False), tracks(True)
-    assert (plain.size, large.size) == ((64, 96), (256, 384))
-    np.testing.assert_allclose(large.xy + 0.5, 4 * (plain.xy + 0.5), atol=1e-3)
+def test_both_small_omnimotions_see_enlarged_frames():
+    assert {load_preset(name).fitted_size((256, 256)) for name in ("omnimotion-raft", "omnimotion-fast")} == {
+        (512, 512)
+    }

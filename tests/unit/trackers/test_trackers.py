@@ -25,6 +25,7 @@ from everypoint.trackers.chaining.intervals import chain_flows
 from everypoint.trackers.quick import support_points
 from tests.fakes import cotracker_weights, install_cotracker
 from tests.unit.motion.checkpoints import published
+from tests.unit.motion.planes.made import set_camera
 from tests.unit.trackers.live.scenes import PAN, panning
 from tests.unit.trackers.live.scenes import SIZE as PANNED_SIZE
 from tests.unit.trackers.trained.alltracker_weights import alltracker_weights

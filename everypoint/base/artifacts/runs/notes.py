@@ -67,7 +67,7 @@ def notes_of(video: Path) -> list[str]:
             for path in sorted(video.glob(f"{stage}/*/{FILE}"), key=os.path.getmtime)[-1:]:
                 notes += map(str, atomic.read_json(path))
     with contextlib.suppress(ArtifactError, OSError):
-        paths = [path for stage in ("sparse", "long_tracks") for path in video.glob(f"{stage}/*/notes.*.json")]
+        paths = [path for stage in ("sparse", "source_tracks") for path in video.glob(f"{stage}/*/notes.*.json")]
         for path in {path.name: path for path in sorted(paths, key=os.path.getmtime)}.values():  # the last per source
             notes += map(str, atomic.read_json(path))
     return list(dict.fromkeys(notes))

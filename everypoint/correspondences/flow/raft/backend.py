@@ -17,20 +17,19 @@ from __future__ import annotations
 import functools
 import logging
 import math
-import threading
-from collections import OrderedDict
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 import torch
 import torch.nn.functional as F
+from cachetools import LRUCache
 from torch import Tensor
 
 from everypoint.base.artifacts.folder import sha256_of
 from everypoint.base.networks.raft_encoder import to_network_range
 from everypoint.base.networks.reuse import reused
-from everypoint.base.numerics.reproducible import full_precision
+from everypoint.base.numerics.reproducible import dtype_for, full_precision
 from everypoint.config.flow import Raft
 from everypoint.correspondences.flow.raft.network import Context, FrameCode, LookupPlan, RaftNetwork
 from everypoint.correspondences.flow.raft.readback import encode, one_ahead, to_host
@@ -45,9 +44,6 @@ logger = logging.getLogger(__name__)
 SMALLEST_SIDE = 128  # four levels of correlation need 16 cells of 8 pixels
 CACHE_BYTES = 2**30  # memory for encoded frames in a session
 HALVINGS = 3  # how often a call that does not fit in memory is divided by two
-Key = TypeVar("Key")
-Value = TypeVar("Value")
-_holding = threading.Lock()
 USED = {"iterations", "warm_start", "precision", "batch", "lookup", "volume_gib"}  # options that may touch the last bit
 
 
@@ -56,24 +52,6 @@ def padding(size: tuple[int, int], multiple: int = 8) -> tuple[int, int, int, in
     extra = [max(SMALLEST_SIDE, -(-side // multiple) * multiple) - side for side in size]
     top, left = (pixels // 2 for pixels in extra)
     return left, extra[1] - left, top, extra[0] - top
-
-
-def recent(held: OrderedDict[Key, Value], key: Key, make: Callable[[], Value], most: int) -> Value:
-    """What is held under a key, or made; of more than ``most`` the least recently used goes out.
-
-    Threads may share ``held``. Two that ask for the same at once both make it.
-    """
-    with _holding:
-        value = held.pop(key, None)
-        if value is not None:
-            held[key] = value
-            return value
-    value = make()
-    with _holding:
-        held[key] = value
-        while len(held) > most:
-            held.popitem(last=False)
-    return value
 
 
 class RaftSession:
@@ -91,8 +69,7 @@ class RaftSession:
         self._padding = left, right, top, bottom = padding(self._size)
         self._inner = ..., slice(top, top + height), slice(left, left + width)  # the frame in a padded map
         self._cells = (height + top + bottom) // 8, (width + left + right) // 8
-        self._cache: OrderedDict[int, Tensor] = OrderedDict()
-        self._cached = max(1, CACHE_BYTES // (4 * network.feature_size * math.prod(self._cells)))  # frames
+        self._cache = LRUCache[int, Tensor](max(1, CACHE_BYTES // (4 * network.feature_size * math.prod(self._cells))))
         self._contexts: dict[int, Context] = {}
         self._last: dict[tuple[int, int], Tensor] = {}  # (source, target) -> low-resolution flow, of open chains
         self._at_once = options.batch  # pairs that go through the network together: less where they did not fit
@@ -219,7 +196,9 @@ class RaftSession:
         return F.pad(image[None], self._padding, mode="replicate")[0]
 
     def _features(self, index: int) -> Tensor:
-        return recent(self._cache, index, lambda: self._network.encode_features(self._image(index)), self._cached)
+        if index not in self._cache:
+            self._cache[index] = self._network.encode_features(self._image(index))
+        return self._cache[index]
 
 
 class RaftBackend(Pretrained):
@@ -227,7 +206,14 @@ class RaftBackend(Pretrained):
 
     def describe(self) -> dict[str, Any]:
         used = USED | {"refine"} if self._options.refine else USED  # so that earlier releases' shards are resumed
-        return {"kind": "raft", "weights": sha256_of(self.weights), **self._options.model_dump(include=used)}
+        options = self._options.model_dump(include=used) | {"precision": self._precision}
+        return {"kind": "raft", "weights": sha256_of(self.weights), **options}
+
+    @property
+    def _precision(self) -> str:
+        """The option of that name, with ``auto`` resolved for the device."""
+        chosen = self._options.precision
+        return str(dtype_for(chosen, self._device)).removeprefix("torch.") if chosen == "auto" else chosen
 
     @functools.cached_property
     def network(self) -> RaftNetwork:
@@ -240,7 +226,7 @@ class RaftBackend(Pretrained):
         if options.precision == "float16" and self._device.type == "cpu":
             logger.warning("float16 is much slower than float32 on most CPUs; use bfloat16 instead")
         lookup = LookupPlan(options.lookup, options.volume_gib * 2**30)
-        return RaftNetwork(state, small=small, precision=options.precision, lookup=lookup).to(self._device)
+        return RaftNetwork(state, small=small, precision=self._precision, lookup=lookup).to(self._device)
 
     def open(self, frames: np.ndarray) -> RaftSession | RefinedSession:
         session = RaftSession(self.network, frames, self._options, self._device)

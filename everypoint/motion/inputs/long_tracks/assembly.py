@@ -2,27 +2,25 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import replace
-from typing import Any
 
 import numpy as np
 
 from everypoint.base.artifacts import atomic
-from everypoint.base.artifacts.flows import FlowStore
 from everypoint.base.artifacts.long_tracks import LongTracks, joined
 from everypoint.base.host.progress import within
-from everypoint.config.trackers import LARGEST_FOR_MODELS, enlarged_size
+from everypoint.config.flow import FlowMethod
+from everypoint.config.tracking.long_tracks import SPAN_FRAMES, LongTrackOptions
 from everypoint.correspondences.features.compact import compact
 from everypoint.correspondences.features.resnet import LAYER2
 from everypoint.correspondences.features.taught import taught_features
-from everypoint.correspondences.filter.video import MatchVideo
 from everypoint.correspondences.flow.key_motion import half_size_luma
-from everypoint.data.video.views import enlarged
 from everypoint.errors import InputError
 from everypoint.geometry import scale_index
 from everypoint.motion.inputs.long_tracks.chained import chained_tracks
 from everypoint.motion.inputs.long_tracks.filled import filled
-from everypoint.motion.inputs.long_tracks.from_matches import tracks_from_matches
+from everypoint.motion.inputs.long_tracks.flows import FilteredFlows
 from everypoint.motion.inputs.long_tracks.given import given_tracks
 from everypoint.motion.inputs.long_tracks.mended import mended
 from everypoint.motion.inputs.long_tracks.networks import Networks
@@ -34,15 +32,32 @@ MIN_LUMA_FRAMES = 17  # since the steps that use them look up to 8 frames to eit
 
 
 def long_tracks_of(
-    networks: Networks, store: FlowStore | None, features: np.ndarray | None, seed: int, threads: int
+    networks: Networks,
+    flow: FlowMethod | FilteredFlows | None,
+    given: Iterable[tuple[np.ndarray, np.ndarray]],
+    features: np.ndarray | None,
+    seed: int,
+    threads: int,
 ) -> LongTracks:
-    """The tracks of the networks' video. ``store`` and ``features`` are what earlier stages have computed."""
+    """The tracks of the networks' video.
+
+    Args:
+        networks: has the video and the preset.
+        flow: a cheap method, or stored flows. None: nothing is chained.
+        given: the tracks of other sources, as index points [T, N, 2] and where they have passed the filter, [T, N].
+        features: stored maps, if the tracks do not use ResNet.
+        seed: of the places at which tracks start.
+        threads: of the flows and the chaining.
+    """
     with within(0, FEATURES):
         maps, appearance = _features(networks, features)
     times, luma = networks.times, _luma(networks.images)
     key_luma = None if luma is None else luma[times]
     cuts = np.searchsorted(times, networks.video.meta.cuts).tolist()
-    tracks, chained = _from_sources(networks, store, features, appearance[times], key_luma, seed, threads)
+    with within(FEATURES, CHAINED):
+        tracks = _chained(networks, flow, appearance[times], key_luma, seed, threads)
+    chained = len(tracks.xy)  # the first ones; the others know their own occlusions
+    tracks = replace(_with_given(networks, tracks, given), luma=key_luma)
     taught = None if maps is None else taught_features(tracks, maps.__getitem__, times=times)
     del maps  # the largest array of this stage
     tracks = rejoined(replace(tracks, taught=None if taught is None else taught[times]), chained, cuts)
@@ -50,20 +65,8 @@ def long_tracks_of(
         with within(CHAINED, 1):
             tracks = mended(tracks, chained, networks.chained_images, keys, cuts, threads)
     if len(times) == len(appearance):
-        return _enlarged(tracks, networks.video.frames) if networks.options.enlarge else tracks
-    return replace(filled(tracks, networks.motion, appearance), taught=taught, luma=luma)
-
-
-def _enlarged(tracks: LongTracks, frames: np.ndarray) -> LongTracks:
-    """Tracks in the pixels of the enlarged ``frames``. Without that, fits of small frames can collapse."""
-    size = enlarged_size((frames.shape[1], frames.shape[2]), LARGEST_FOR_MODELS)
-    if size == tracks.size:
         return tracks
-    if tracks.key_edges is not None:
-        factors = np.divide(size, tracks.size)[::-1, None]  # of the columns, then of the rows
-        tracks = replace(tracks, key_edges=np.rint(tracks.key_edges * factors).astype(np.int32))
-    xy = scale_index(tracks.xy, tracks.size, size).astype(np.float32)
-    return replace(tracks, xy=xy, size=size, luma=_luma(enlarged(frames, size)))
+    return replace(filled(tracks, networks.motion, appearance), taught=taught, luma=luma)
 
 
 def _luma(images: np.ndarray) -> np.ndarray | None:
@@ -82,39 +85,30 @@ def _features(networks: Networks, maps: np.ndarray | None) -> tuple[np.ndarray |
     return maps, appearance
 
 
-def _from_sources(
+def _chained(
     networks: Networks,
-    store: FlowStore | None,
-    features: np.ndarray | None,
+    flow: FlowMethod | FilteredFlows | None,
     appearance: np.ndarray,
     luma: np.ndarray | None,
     seed: int,
     threads: int,
-) -> tuple[LongTracks, int]:
-    """All tracks, and how many of the first are chained. The others know their own occlusions."""
-    video, preset, options, images = networks.video, networks.preset, networks.options, networks.chained_images
-    size = images.shape[1], images.shape[2]
-    xy = np.zeros((0, min(options.span, len(images)), 2), np.float32)
-    chained = LongTracks(xy, np.zeros(xy.shape[:2], bool), np.zeros(0, int), appearance, size)
-    if options.from_matches and store is not None:
-        store.check_all(threads)
-        with within(FEATURES, CHAINED):
-            matches = MatchVideo(store, features, preset.matches, images=images)
-            chained = tracks_from_matches(matches, appearance, options, seed)
-    elif preset.flow is not None:
-        flow: Any = store or preset.flow
-        with within(FEATURES, CHAINED):
-            chained = chained_tracks(
-                images, flow, appearance, options, seed, threads, networks.device, networks.folder, luma
-            )
-    given = [
-        given_tracks(scale_index(xy, video.meta.size, size), visible, chained, preset.sparse.appearance_threshold)
-        for xy, visible in networks.tracks()
-    ]
-    tracks = replace(joined([chained, *given]), luma=luma)
-    if preset.flow is None and not (tracks.visible.sum(1) > 1).any():
+) -> LongTracks:
+    """The tracks that follow the flows; an empty set without any."""
+    images, options = networks.chained_images, networks.preset.long_tracks or LongTrackOptions()
+    if flow is not None:
+        return chained_tracks(images, flow, appearance, options, seed, threads, luma)
+    xy = np.zeros((0, min(SPAN_FRAMES, len(images)), 2), np.float32)
+    return LongTracks(xy, np.zeros(xy.shape[:2], bool), np.zeros(0, int), appearance, images.shape[1:3])
+
+
+def _with_given(networks: Networks, chained: LongTracks, given: Iterable[tuple[np.ndarray, np.ndarray]]) -> LongTracks:
+    """Append the tracks of other sources. Raises :class:`InputError` if these are all, and none has two points."""
+    meta, preset = networks.video.meta, networks.preset
+    parts = [given_tracks(scale_index(xy, meta.size, chained.size), visible, chained) for xy, visible in given]
+    tracks = joined([chained, *parts])
+    if preset.flow is None and not len(tracks.xy):
         sources = preset.track_sources
         why = f"they come from {' and '.join(sources)} alone, and no point counts as visible in two frames"
         cure = f"{suspect_options(sources)} and sparse.appearance_threshold"
-        raise InputError(f"video {video.meta.name} has no long track", why, cure)
-    return tracks, len(chained.xy)
+        raise InputError(f"video {meta.name} has no long track", why, cure)
+    return tracks

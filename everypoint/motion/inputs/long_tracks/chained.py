@@ -4,32 +4,30 @@ from __future__ import annotations
 
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
-from pathlib import Path
-from typing import Any
 
 import cv2
 import numpy as np
-import torch
 
-from everypoint.base.artifacts.flows import FlowStore
 from everypoint.base.artifacts.long_tracks import LongTracks, joined
 from everypoint.base.host.progress import Progress
 from everypoint.base.track_arrays import TrackArrays
 from everypoint.config.flow import FlowMethod
-from everypoint.config.tracking.long_tracks import LongTrackOptions
+from everypoint.config.tracking.long_tracks import SPAN_FRAMES, LongTrackOptions
+from everypoint.config.tracking.walk import WalkOptions
 from everypoint.correspondences.features.compact import as_features
 from everypoint.correspondences.flow.live import LiveFlows
-from everypoint.correspondences.flow.loaded import LoadedFlows
 from everypoint.geometry import inside_index
 from everypoint.motion.inputs.long_tracks.checks.evidence import CheckedEvidence
 from everypoint.motion.inputs.long_tracks.consensus import Consensus, consensus
-from everypoint.motion.inputs.long_tracks.flows import WindowFlows
+from everypoint.motion.inputs.long_tracks.flows import FilteredFlows, flows_by_window
 from everypoint.motion.inputs.long_tracks.selected import WindowSelection
 from everypoint.trackers.chaining.evidence import Evidence
 from everypoint.trackers.chaining.intervals import chain_flows
 from everypoint.trackers.windows.ranges import sliding_windows
 
+CHAINING = WalkOptions(cycle_threshold=4.0, appearance_threshold=0.3, step_appearance_threshold=0.5)
 EVERY = 2  # frames between those in which tracks start
+MOVING_SHARE = 0.6  # of the tracks, which start on things that move against the camera
 SPACING = 4  # px between the places where they may start
 FAST = 4.0  # px per frame against the camera; faster places are not preferred any further
 NEIGHBOURS = 32  # that correct a track
@@ -40,42 +38,33 @@ FOUND = 0.7  # evidence from which the consensus replaces a track's own position
 
 def chained_tracks(
     frames: np.ndarray,
-    flow: FlowMethod | FlowStore,
+    flow: FlowMethod | FilteredFlows,
     appearance: np.ndarray,
     options: LongTrackOptions,
     seed: int,
     threads: int,
-    device: torch.device | str = "cpu",
-    stored: Path | None = None,
     luma: np.ndarray | None = None,
 ) -> LongTracks:
     """Long tracks of frames uint8 [T, H, W, 3], from stored flows or from cheap ones, which are computed here.
 
-    ``appearance`` and ``luma`` are as in :class:`LongTracks`. RAFT runs on ``device``, unless its flows are ``stored``.
+    ``appearance`` and ``luma`` are as in :class:`LongTracks`.
     """
     size, parts, random = (frames.shape[1], frames.shape[2]), [], np.random.default_rng(seed)
-    windows = sliding_windows(len(frames), options.span)
-    sources: Any
-    if isinstance(flow, FlowMethod):
-        sources = WindowFlows(frames, flow, options, threads, device).complete(windows, stored)
-    else:
-        flow.check_all(threads)
-        intervals = options.chaining.intervals
-        sources = ((LoadedFlows(flow, of, intervals), frames[of.start : of.stop], None) for of in windows)
+    windows = sliding_windows(len(frames), SPAN_FRAMES)
+    flows = flows_by_window(flow, frames, windows, threads)
     with Progress(len(windows), "long tracks", unit="windows") as progress:
-        for number, followed in enumerate(windows):
+        for number, window in enumerate(windows):
             with progress.item():
-                store, images, direct = next(sources)
-                features = as_features(appearance[followed.start : followed.stop])
-                evidence = CheckedEvidence(store, options.chaining, features, images)
-                queries = start_queries(evidence, followed, windows.own(number), options, random)
-                found = _followed(evidence, queries, len(followed), threads)
+                features = as_features(appearance[window.start : window.stop])
+                evidence = CheckedEvidence(next(flows), CHAINING, features, frames[window.start : window.stop])
+                queries = _start_queries(evidence, window, windows.own(number), options.per_frame, random)
+                found = _followed(evidence, queries, len(window), threads)
                 xy = found.tracks.swapaxes(0, 1)
-                visible, first = found.visible.T & inside_index(xy, *size), np.full(len(xy), followed.start)
+                visible, first = found.visible.T & inside_index(xy, *size), np.full(len(xy), window.start)
                 tracks = LongTracks(xy.astype(np.float32, "C"), visible.copy(), first, appearance, size, luma=luma)
                 tracks = corrected(tracks, queries[:, 0].astype(int), threads)
                 if options.selected:
-                    tracks = WindowSelection(evidence, queries, found, direct).mend(tracks, options.selected)
+                    tracks = WindowSelection(evidence, queries, found).mend(tracks, options.selected)
                 parts.append(tracks)
     return joined(parts)
 
@@ -90,17 +79,15 @@ def _followed(evidence: Evidence, queries: np.ndarray, frames: int, threads: int
         return TrackArrays(*(np.concatenate(of, 1) for of in zip(*found, strict=True)))
 
 
-def start_queries(
-    evidence: Evidence, window: range, starting: range, options: LongTrackOptions, random: np.random.Generator
+def _start_queries(
+    evidence: Evidence, window: range, starting: range, per_frame: int, random: np.random.Generator
 ) -> np.ndarray:
     """Queries float32 [n, 3] in the frames ``starting``, whose times count from the start of the window."""
     times = [t - window.start for t in starting if t % EVERY == 1] or [starting.start - window.start]
-    return np.concatenate([_starts(evidence, t, len(window), options, random) for t in times])
+    return np.concatenate([_starts(evidence, t, len(window), per_frame, random) for t in times])
 
 
-def _starts(
-    evidence: Evidence, t: int, frames: int, options: LongTrackOptions, random: np.random.Generator
-) -> np.ndarray:
+def _starts(evidence: Evidence, t: int, frames: int, per_frame: int, random: np.random.Generator) -> np.ndarray:
     """Queries float32 [n, 3] of a frame, most of them where the flow differs from the camera's."""
     y, x = np.mgrid[: evidence.size[0] : SPACING, : evidence.size[1] : SPACING].reshape(2, -1)
     places = np.minimum(np.column_stack([x, y]) + (SPACING - 1) / 2, np.subtract(evidence.size[::-1], 1))
@@ -112,9 +99,9 @@ def _starts(
         camera = cv2.findHomography(places[some], there[some], cv2.RANSAC, 1.5)[0]
         expected = places if camera is None else cv2.perspectiveTransform(places[None], camera)[0]
         share += np.fmin(np.linalg.norm(expected - there, axis=-1), FAST) ** 2
-    moving = min(options.moving_share, share.sum())  # nothing moves in a still video
+    moving = min(MOVING_SHARE, share.sum())  # nothing moves in a still video
     chance = moving * share / share.sum() + (1 - moving) / len(share)
-    chosen = random.choice(len(places), min(EVERY * options.per_frame, len(places)), replace=False, p=chance)
+    chosen = random.choice(len(places), min(EVERY * per_frame, len(places)), replace=False, p=chance)
     return np.insert(places[chosen], 0, t, axis=1)
 
 

@@ -3,95 +3,63 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
-from pathlib import Path
+from typing import NamedTuple
 
 import numpy as np
-import torch
 
-from everypoint.base.artifacts import atomic
-from everypoint.config.flow import FlowMethod, Gaps, gaps_within
-from everypoint.config.tracking.long_tracks import LongTrackOptions
+from everypoint.base.artifacts.flows import FlowStore
+from everypoint.config.flow import POWERS, FlowMethod
+from everypoint.correspondences.filter.checked import FlowMasks
 from everypoint.correspondences.flow.live import LiveFlows
+from everypoint.correspondences.flow.loaded import LoadedFlows
 from everypoint.correspondences.flow.pairs import plan_pairs
-from everypoint.correspondences.flow.raft.composed import ComposedRaft
-from everypoint.correspondences.flow.raft.direct import AnchorFlows, DirectRaft
-from everypoint.correspondences.flow.raft.frames import EncodedFrames
-from everypoint.trackers.selection.direct import DirectMatches
+from everypoint.geometry import scale_index
 
 
-@dataclass
-class WindowFlows:
-    """The cheap flows and those of RAFT, which runs on ``device``. ``frames`` are uint8 [T, H, W, 3]."""
+class FilteredFlows(NamedTuple):
+    """Stored flows, such as RAFT's, with the masks that the stage filter has made for them."""
 
-    frames: np.ndarray
-    flow: FlowMethod
-    options: LongTrackOptions
-    threads: int
-    device: torch.device | str
-
-    def complete(
-        self, windows: Sequence[range], stored: Path | None = None
-    ) -> Iterator[tuple[LiveFlows, np.ndarray, DirectMatches | None]]:
-        """The flows, frames and direct matches of each window. ``stored`` is a folder of :meth:`write_short`."""
-        for window, flows, images in self._in_turn(windows, self.flow.gaps):
-            if stored and self.options.raft:
-                flows.adopt(self._read_short(images, _file(stored, window)), 0)
-            flows.prepare(self.threads, with_network=True)
-            yield flows, images, self._direct_matches(window, flows, images, stored)
-
-    def write_short(self, windows: Sequence[range], folder: Path) -> None:
-        """Write RAFT's flows, and those between neighbouring frames from which it starts."""
-        for window, flows, images in self._in_turn(windows, self._short_gaps):
-            flows.prepare(self.threads, with_network=True)
-            atomic.save_npz(_file(folder, window), compressed=False, **flows.held.arrays())
-            if direct := self.options.direct:
-                raft = DirectRaft(images, flows.sample, direct, self.device)
-                anchors = direct.anchor_frames(len(window))
-                for anchor, found in zip(anchors, raft.flows_from(anchors), strict=True):
-                    atomic.save_npz(_direct_file(folder, window, anchor), compressed=False, **found._asdict())
-
-    def _direct_matches(
-        self, window: range, flows: LiveFlows, images: np.ndarray, stored: Path | None
-    ) -> DirectMatches | None:
-        if (options := self.options.direct) is None:
-            return None
-        if stored is None:
-            return DirectMatches.by_raft(images, flows, options, self.device)
-        files = {anchor: _direct_file(stored, window, anchor) for anchor in options.anchor_frames(len(window))}
-        return DirectMatches(
-            list(files), lambda anchors: [AnchorFlows(**atomic.load_npz(files[t])) for t in anchors], flows.size
-        )
-
-    def _read_short(self, images: np.ndarray, path: Path) -> LiveFlows:
-        flows = self._open(images, self._short_gaps)
-        flows.held.restore(atomic.load_npz(path))
-        return flows
-
-    @property
-    def _short_gaps(self) -> tuple[int, ...]:
-        return 1, *filter(self.flow.is_composed, gaps_within(len(self.frames), self.flow.gaps))
-
-    def _in_turn(self, windows: Sequence[range], gaps: Gaps) -> Iterator[tuple[range, LiveFlows, np.ndarray]]:
-        """Each window starts with the flows that it shares with the one before."""
-        before = None
-        for k, window in enumerate(windows):
-            images = self.frames[window.start : window.stop]
-            flows = self._open(images, gaps)
-            if before is not None:
-                flows.adopt(before, window.start - windows[k - 1].start)
-            before = flows
-            yield window, flows, images
-
-    def _open(self, images: np.ndarray, gaps: Gaps) -> LiveFlows:
-        raft = self.options.raft
-        network = ComposedRaft(EncodedFrames(images, raft.weights, self.device), raft.iterations) if raft else None
-        return LiveFlows(images, self.flow, plan_pairs(len(images), gaps), network=network)
+    store: FlowStore
+    masks: FlowMasks
 
 
-def _direct_file(folder: Path, window: range, anchor: int) -> Path:
-    return folder / f"direct-{window.start}-{anchor}.npz"
+class FilteredWindow:
+    """Filtered flows within a ``window``, whose frames count from 0 and are enlarged to ``size`` (H, W)."""
+
+    def __init__(self, flows: FilteredFlows, window: range, size: tuple[int, int]) -> None:
+        self.size = size
+        self._flows, self._masks, self._first = LoadedFlows(flows.store, window, POWERS), flows.masks, window.start
+        self._factors = np.divide(size, flows.store.size)[::-1].astype(np.float32)
+
+    def has(self, i: int, j: int) -> bool:
+        """Whether there is a flow i -> j."""
+        return self._flows.has(i, j)
+
+    def sample(self, i: int | np.ndarray, j: int | np.ndarray, xy: np.ndarray) -> np.ndarray:
+        """The flows i -> j at index points [N, 2]."""
+        return np.asarray(self._flows.sample(i, j, self._in_stored_pixels(xy)) * self._factors)
+
+    def passed(self, i: np.ndarray, j: np.ndarray, xy: np.ndarray) -> np.ndarray:
+        """Whether the flows i -> j at index points [N, 2] have passed the filter, bool [N]."""
+        return self._masks.passed(i + self._first, j + self._first, self._in_stored_pixels(xy))
+
+    def _in_stored_pixels(self, xy: np.ndarray) -> np.ndarray:
+        return xy if self.size == self._flows.size else scale_index(xy, self.size, self._flows.size)
 
 
-def _file(folder: Path, window: range) -> Path:
-    return folder / f"flows-{window.start}.npz"
+def flows_by_window(
+    flow: FlowMethod | FilteredFlows, frames: np.ndarray, windows: Sequence[range], threads: int
+) -> Iterator[LiveFlows | FilteredWindow]:
+    """The flows of each window of ``frames`` uint8 [T, H, W, 3]. Those of a cheap method are computed here."""
+    if isinstance(flow, FilteredFlows):
+        flow.store.check_all(threads)
+        yield from (FilteredWindow(flow, window, (frames.shape[1], frames.shape[2])) for window in windows)
+        return
+    before = None
+    for k, window in enumerate(windows):
+        flows = LiveFlows(frames[window.start : window.stop], flow, plan_pairs(len(window), flow.gaps))
+        if before is not None:  # neighbouring windows overlap
+            flows.adopt(before, window.start - windows[k - 1].start)
+        before = flows
+        flows.prepare(threads)
+        yield flows

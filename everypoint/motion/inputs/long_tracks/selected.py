@@ -1,6 +1,6 @@
 """Mends long tracks by the selection, so that a model does not learn a table that an arm drags along.
 
-The selection costs five times as much as chaining, so it sees only the tracks that rest or a direct match contradicts.
+The selection costs five times as much as chaining, so it sees only the tracks that seem to have left a resting point.
 """
 
 from __future__ import annotations
@@ -19,7 +19,6 @@ from everypoint.trackers.quick.selection import Selection
 from everypoint.trackers.quick.video import AllFrames
 from everypoint.trackers.selection.candidates import Candidate, at_rest, by_neighbours, tracked
 from everypoint.trackers.selection.cues import Cues
-from everypoint.trackers.selection.direct import DirectMatches
 from everypoint.trackers.track_inputs import TrackInputs, needed
 
 RESTING_PX, APART_PX = 1.0, 4.0  # within which a track rests, and from which two positions contradict each other
@@ -37,12 +36,11 @@ class WindowSelection:
     evidence: Evidence
     queries: np.ndarray
     chained: TrackArrays  # the tracks before their neighbours have corrected them
-    direct: DirectMatches | None
 
     def mend(self, tracks: LongTracks, most: int) -> LongTracks:
         """Replace the tracks that the selection puts elsewhere. It sees the ``most`` contradicted ones."""
         xy, visible = tracks.xy.swapaxes(0, 1), tracks.visible.T
-        share = _share_of(visible, self._dragged_away(xy, visible) | self._matched_elsewhere(xy, visible))
+        share = _share_of(visible, self._dragged_away(xy, visible))
         contested = np.argsort(-share, kind="stable")[: min(most, (share > MIN_FRAMES_SHARE).sum())]
         frames = AllFrames.of(TrackInputs(needed(self.evidence.images, "frames")))
         selection = Selection(frames, Cues(frames.inputs.frames, self.evidence.features, self.evidence.store))
@@ -70,15 +68,6 @@ class WindowSelection:
         change = np.abs(colours - colours[own, np.arange(len(own))]).max(-1)
         return (distance > APART_PX) & (change <= UNCHANGED_LEVELS)
 
-    def _matched_elsewhere(self, xy: np.ndarray, visible: np.ndarray) -> np.ndarray:
-        """Where [T, N] the direct matches differ from the tracks."""
-        apart = np.zeros_like(visible)
-        if self.direct is not None:
-            for rows in batches(len(self.queries), TRACKS_AT_ONCE):
-                matches = self.direct.candidate(self.queries[rows], xy[:, rows], visible[:, rows])
-                apart[:, rows] = length(matches.xy - xy[:, rows]) > APART_PX
-        return apart
-
     def _candidates(self, tracks: LongTracks, rows: np.ndarray) -> list[Candidate]:
         """The candidates of some tracks.
 
@@ -87,13 +76,12 @@ class WindowSelection:
         xy, visible, queries = tracks.xy[rows].swapaxes(0, 1), tracks.visible[rows].T, self.queries[rows]
         in_video = np.column_stack([tracks.first[rows] + queries[:, 0], queries[:, 1:]])
         votes = consensus(tracks, in_video, tracks.first[rows], tracks.span, NEIGHBOURS)
-        proposed = [
+        return [
             tracked("track", xy, visible),
             tracked("chained", *self.chained.columns(rows)),
             by_neighbours(votes.xy.swapaxes(0, 1), None, xy),
             at_rest(queries, len(xy)),
         ]
-        return proposed if self.direct is None else [*proposed, self.direct.candidate(queries, xy, visible)]
 
 
 def _share_of(visible: np.ndarray, holds: np.ndarray) -> np.ndarray:

@@ -15,6 +15,7 @@ import torch
 
 from everypoint.base.artifacts.matches import MatchRows
 from everypoint.base.artifacts.video import VideoMeta
+from everypoint.correspondences.filter.checked import UncheckedTracks
 from everypoint.motion.inputs.sources.track_rows import PairReservoir
 from everypoint.trackers.trained.point_tracks import PointTracks
 
@@ -47,8 +48,8 @@ class SparseSource:
         """
         raise NotImplementedError
 
-    def tracks(self, video: SparseVideo, seed: int) -> Iterator[tuple[np.ndarray, np.ndarray]]:
-        """Groups of whole tracks, if the source has any: index points [T, N, 2], and where they count, bool [T, N]."""
+    def tracks(self, video: SparseVideo, seed: int) -> Iterator[UncheckedTracks]:
+        """Groups of whole tracks, if the source has any. No threshold of the filter affects them."""
         raise NotImplementedError
 
 
@@ -63,8 +64,8 @@ class TrackerSource(SparseSource):
             reservoir.add(tracks.xy, tracks.score, sets)
         return reservoir.rows(self.FLAGS)
 
-    def tracks(self, video: SparseVideo, seed: int) -> Iterator[tuple[np.ndarray, np.ndarray]]:
-        return ((tracks.xy, sets == 1) for tracks, sets in self._groups(video.frames, seed))
+    def tracks(self, video: SparseVideo, seed: int) -> Iterator[UncheckedTracks]:
+        return (UncheckedTracks.one_way(tracks.xy, sets == 1) for tracks, sets in self._groups(video.frames, seed))
 
     def _groups(self, frames: np.ndarray, seed: int) -> Iterator[tuple[PointTracks, np.ndarray]]:
         """Each group's tracks and their sets of matching frames, uint8 [T, N]: 0 for none, 1 for the query's."""

@@ -22,7 +22,8 @@ import numpy as np
 
 from everypoint.base.artifacts.matches import CYCLE
 from everypoint.base.host.progress import counted
-from everypoint.motion.inputs.sources.base import TrackerSource
+from everypoint.correspondences.filter.checked import UncheckedTracks
+from everypoint.motion.inputs.sources.base import SparseVideo, TrackerSource
 from everypoint.trackers.trained.cotracker.runner import CotrackerRunner
 from everypoint.trackers.trained.point_tracks import PointTracks, query_groups
 
@@ -44,37 +45,52 @@ class CotrackerSource(TrackerSource):
         own = self._options.model_dump(exclude={"weights"})
         return {"source": "cotracker", "per_pair": self._per_pair} | own | self._runner.describe()
 
+    def tracks(self, video: SparseVideo, seed: int) -> Iterator[UncheckedTracks]:
+        for queries, tracks, error, at_query in self._round_trips(video.frames, seed):
+            usable = tracks.usable(video.frames.shape[1:3], self._options.visibility)
+            start = queries[:, 0].astype(int)
+            usable[start, np.arange(len(start))] = True
+            yield UncheckedTracks(tracks.xy, usable, np.maximum(error, at_query), start)
+
     def _groups(self, frames: np.ndarray, seed: int) -> Iterator[tuple[PointTracks, np.ndarray]]:
-        """The tracks of each group of queries, with the result of their cycle check."""
+        """The tracks of each group of queries, with the result of the cycle check that is explained at the top."""
+        threshold = self._options.cycle_threshold
+        for queries, tracks, error, at_query in self._round_trips(frames, seed):
+            alone = np.where(np.arange(len(frames))[:, None] > queries[:, 0], AFTER, BEFORE)
+            yield tracks, ((error <= threshold) * np.where(at_query <= threshold, TRUSTED, alone)).astype(np.uint8)
+
+    def _round_trips(
+        self, frames: np.ndarray, seed: int
+    ) -> Iterator[tuple[np.ndarray, PointTracks, np.ndarray, np.ndarray]]:
+        """Each group of queries with its tracks and their :meth:`_cycle_errors`."""
         options, count, size = self._options, len(frames), (frames.shape[1], frames.shape[2])
         groups = list(query_groups(count, size, options.query_stride, options.grid, options.points_at_once, seed))
         for queries in counted(groups, "cotracker", "groups of queries", logger):
             tracks = self._runner.track(frames, queries)
-            yield tracks, self._confirmed(frames, queries, tracks)
+            yield queries, tracks, *self._cycle_errors(frames, queries, tracks)
 
-    def _confirmed(self, frames: np.ndarray, queries: np.ndarray, tracks: PointTracks) -> np.ndarray:
-        """The cycle check, explained at the top of this file, of the tracks of queries [N, 3] (t, x, y index).
+    def _cycle_errors(self, frames: np.ndarray, queries: np.ndarray, tracks: PointTracks) -> np.ndarray:
+        """How far the way back is from the tracks of queries [N, 3] (t, x, y index), in pixels [2, T, N].
 
-        Returns uint8 [T, N], 0 for unconfirmed frames. Frames of a track match if they have the same number above 0.
+        The first array has that distance in each frame, and the second the distance at which the same way back misses
+        the query. Both are infinite where a track is not usable, and 0 at its query.
         """
         usable = tracks.usable(frames.shape[1:3], self._options.visibility)
         times, query_frames = np.arange(len(frames))[:, None], queries[:, 0].astype(int)
-        sets = np.zeros(usable.shape, np.uint8)
-        for ahead, alone in ((True, AFTER), (False, BEFORE)):
+        errors = np.full((2, *usable.shape), np.inf, np.float32)
+        for ahead in (True, False):
             half = usable & (times > query_frames if ahead else times < query_frames)
             some = np.flatnonzero(half.any(axis=0))
             half = half[:, some]
             end = len(frames) - 1 - half[::-1].argmax(axis=0) if ahead else half.argmax(axis=0)
-            column = np.arange(len(some))
             starts = np.column_stack([end, tracks.xy[end, some]])
             back = self._runner.track(frames, starts, forward=not ahead, backward=ahead)
             error = np.linalg.norm(back.xy - tracks.xy[:, some], axis=-1)  # [T, n]
-            valid = back.confidence > 0  # confidence 0: the tracker gave no valid position
-            close = (error <= self._options.cycle_threshold) & valid
-            returned = close[query_frames[some], column]
-            sets[:, some] += (half & close) * np.where(returned, TRUSTED, alone).astype(np.uint8)
-        sets[query_frames, np.arange(len(query_frames))] = TRUSTED
-        return sets
+            error[~(back.confidence > 0)] = np.inf  # the tracker gave no valid position
+            t, n = np.nonzero(half)
+            errors[:, t, some[n]] = error[t, n], error[query_frames[some[n]], n]
+        errors[:, query_frames, np.arange(len(query_frames))] = 0
+        return errors
 
 
 SOURCE = CotrackerSource

@@ -21,6 +21,7 @@ from everypoint.base.artifacts.matches import Matches, MatchRows
 from everypoint.base.artifacts.stored_tracks import load_tracks
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.matches import TrackFiles
+from everypoint.correspondences.filter.checked import UncheckedTracks
 from everypoint.correspondences.flow.agreement import FlowReference
 from everypoint.errors import ArtifactError, InputError, shown
 from everypoint.motion.inputs.sources.base import SparseSource, SparseVideo
@@ -82,10 +83,10 @@ class TrackFileSource(SparseSource):
         reservoir.add(tracks.xy, tracks.score, tracks.visible.astype(np.uint8))
         return reservoir.rows(0)
 
-    def tracks(self, video: SparseVideo, seed: int) -> Iterator[tuple[np.ndarray, np.ndarray]]:
+    def tracks(self, video: SparseVideo, seed: int) -> Iterator[UncheckedTracks]:
         if holds_matches(_file_of(video)):
             raise InputError(f"{video.place} contains matches, not tracks", cure="set long_tracks to null")
-        yield read_tracks(_file_of(video), video.meta, self._options, video.frames)[:2]
+        yield UncheckedTracks.one_way(*read_tracks(_file_of(video), video.meta, self._options, video.frames)[:2])
 
 
 def _file_of(video: SparseVideo) -> Path:

@@ -51,9 +51,9 @@ def suits_a_cpu(preset: Preset) -> bool:
 
     With ``device: auto``, such a preset does not queue for a GPU that would mostly idle.
     """
-    if not isinstance(preset, ModelPreset) or preset.long_tracks_need_device:
+    if not isinstance(preset, ModelPreset):
         return False
-    methods = preset.flow, preset.depth_prior
+    methods = preset.flow, preset.depth_prior, *preset.track_sources.values()
     return has_small_model(preset) and not any(method and method.needs_device for method in methods)
 
 

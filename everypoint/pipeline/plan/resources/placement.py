@@ -40,8 +40,7 @@ class Placement:
         """A rule's ``conda``: that of torch, or of an optional package that the job needs."""
 
         def file(wildcards: Any) -> str:
-            stored = stage == "long_tracks" and self._needs.networks(wildcards)
-            packages = [] if stored else self._packages(stage, _key(wildcards))
+            packages = self._packages(stage, _key(wildcards))
             return f"../envs/{packages[0].module if packages else 'torch'}.yaml"
 
         # Snakemake would look for a function's file once per job.

@@ -6,7 +6,7 @@ import pkgutil
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any
 
 from everypoint.config.base import Options
 from everypoint.data.video.sources.discover import Entry
@@ -48,7 +48,7 @@ class Job:
 
     @property
     def source(self) -> str:
-        """The name of the source of a job of the stage sparse."""
+        """The name of the source of a job of the stage sparse or source_tracks."""
         return next(iter(self.options["source"]))
 
     @property
@@ -57,15 +57,10 @@ class Job:
         if self.stage == "optimize":
             return [self.of.model, self.of.optimize]
         if self.stage == "long_tracks":
-            return [*self.of.track_sources.values(), *filter(None, [self.of.flow, self.of.features])]
-        if self.stage == "sparse":
+            return [method for method in (self.of.flow, self.of.track_features) if method]
+        if self.stage in ("sparse", "source_tracks"):
             return [self.of.sparse.sources[self.source]]
-        return [] if self.stage == "matches" else [self.of]
-
-    @property
-    def training_data(self) -> Job:
-        """The job of the long tracks or matches from which a job of the stage optimize learns."""
-        return cast(Job, self.inputs.get("long_tracks") or self.inputs["matches"])
+        return [] if self.stage in ("matches", "filter") else [self.of]
 
     def with_inputs(self) -> Iterator[Job]:
         """All jobs that this one needs, each after its own inputs, and then itself. Shared ones come repeatedly."""
@@ -107,6 +102,11 @@ class Recipe:
     def preset(self) -> Any:
         """Its options."""
         return self.jobs[-1].of
+
+    @property
+    def filter_job(self) -> Job | None:
+        """Its job that checks correspondences and writes ``filter.json``, if it has one."""
+        return next((job for job in self.jobs if job.stage in ("matches", "filter")), None)
 
     def job(self, stage: str) -> Job:
         """Its job of a stage per preset; the last one if it has none of that stage."""

@@ -146,7 +146,9 @@ def test_a_named_experiment_loses_the_figures_of_the_one_that_it_replaces(tmp_pa
     named = Experiment(RUNS, "base", name="mine")
     before = folders_after(tmp_path, VIDEOS, named)["mine"]
     (tmp_path / "report/experiments/mine/teaser.pdf").write_bytes(b"%PDF")
-    unscored = [replace(of, results={run: replace(one, metrics=None) for run, one in of.results.items()}) for of in VIDEOS]
+    unscored = [
+        replace(of, results={run: replace(one, metrics=None) for run, one in of.results.items()}) for of in VIDEOS
+    ]
     after = folders_after(tmp_path, unscored, named)["mine"]
     assert {"scores-strided.pdf", "thresholds-strided.svg"} <= before.keys()
     assert {name for name in after if name.endswith((".pdf", ".svg"))} == {"training.pdf", "training.svg", "teaser.pdf"}

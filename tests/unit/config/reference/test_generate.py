@@ -92,10 +92,7 @@ def test_dumped_keys_read_back():
 
 @pytest.mark.slow
 def test_the_reference_shows_the_defaults_that_presets_have():
-    """``long_tracks`` gives its chaining other defaults than the class of that section has."""
     text = generate.reference_markdown()
-    assert "| `chaining.cycle_threshold` | number > 0 | `4.0` |" in text
-    assert "### `long_tracks.chaining`" not in text
     listed = text.partition("### `motion-model`")[2].partition("###")[0]
     assert "`flow.kind: dis`, `flow.quality: lean`" in listed
     assert "cycle_threshold" not in listed

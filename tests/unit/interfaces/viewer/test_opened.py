@@ -1,4 +1,4 @@
-"""A video held open for the page, with the real tracker (and random weights in its network)."""
+"""A video held open for the page, with the real tracker."""
 
 from __future__ import annotations
 
@@ -8,19 +8,12 @@ import pytest
 
 import everypoint
 from everypoint.base.artifacts.points import Corrections
-from everypoint.correspondences.flow.raft.frames import EncodedFrames
 from everypoint.data.points.queries_csv import Place
 from everypoint.data.scenes.presets import preset
 from everypoint.data.scenes.render import render
 from everypoint.interfaces.viewer.opened import Marked, Opened
 from everypoint.interfaces.viewer.videos import find_videos
-from tests.unit.correspondences.flow.weights import random_network
 from tests.unit.interfaces.viewer import made
-
-
-@pytest.fixture(autouse=True)
-def _network(monkeypatch):
-    monkeypatch.setattr(EncodedFrames, "network", random_network(small=True)[0])
 
 
 @pytest.mark.slow

@@ -87,7 +87,7 @@ def test_each_temporal_window_sees_its_own_frames(tmp_path):
         return video.colours(batch.predicted, batch.j)
 
     optimize = {"extra_losses": {"mine": 1}, "array_folder": str(tmp_path)}
-    more = {"long_tracks": {"from_matches": True}, "depth": {"kind": "constant"}, "windows": {"frames": 16}}
+    more = {"depth": {"kind": "constant"}, "windows": {"frames": 16}}
     options = small("cadex-fast", 2, optimize=optimize, **more)
     model = everypoint.fit(frames, "cadex-fast", options=options, plugins={"mine": loss}, start=2)
     assert len(seen) > 1

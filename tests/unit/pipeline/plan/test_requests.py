@@ -90,7 +90,7 @@ def submitted_jobs(plan, preset: str, video: str = "cows"):
 def test_every_request_holds(device, dataset, partitions, tmp_path):
     keys = {"dataset": str(dataset), "videos": None, "results": str(tmp_path), "methods": preset_names()}
     keys["geometry"] = {"enabled": True, "depth": {"kind": "depth-anything"}}
-    keys["overrides"] = {"motion-model": {"windows": {"frames": 64}, "long_tracks": {"raft": {}}}}
+    keys["overrides"] = {"motion-model": {"windows": {"frames": 64}}, "cadex-fast": {"source": "cotracker"}}
     needs, quiet = (
         Needs(make_plan(keys | {"device": device}, "c.yaml")),
         SimpleNamespace(debug=str, info=str, warning=str),

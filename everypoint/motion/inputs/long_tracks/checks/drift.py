@@ -12,6 +12,8 @@ import numpy as np
 
 from everypoint.trackers.chaining.boundary import CONTRAST_SHARE, NOISE_LEVELS, contrast, difference, patches
 
+MIN_FALL = 0.3  # of the cosine with the query, in one step
+
 
 def drifted(
     images: np.ndarray,
@@ -19,7 +21,6 @@ def drifted(
     before: np.ndarray,
     after: np.ndarray,
     fall: np.ndarray,
-    least_fall: float,
 ) -> np.ndarray:
     """Whether steps of points [N, 2] from frames i to j [N, 2] ended on another surface, bool [N].
 
@@ -28,9 +29,8 @@ def drifted(
         frames: i and j, the same for all points or int [N].
         before, after: finite index points.
         fall: of the similarity [N] with the queries, see :class:`everypoint.trackers.alignment.appearance.Compared`.
-        least_fall: by how much it has to be.
     """
-    found = fall > least_fall
+    found = fall > MIN_FALL
     rows = np.flatnonzero(found)
     if len(rows):
         i, j = (np.broadcast_to(t, len(before))[rows] for t in frames)

@@ -12,13 +12,13 @@ from everypoint.data.scenes.render import render
 from everypoint.data.scenes.truth import flow
 from everypoint.motion.inputs.long_tracks.checks.drift import drifted
 from everypoint.motion.inputs.long_tracks.checks.evidence import CheckedEvidence
+from everypoint.trackers.chaining.evidence import Evidence
 from everypoint.trackers.chaining.intervals import chain_flows
 from tests.unit.trackers.worlds import object_features, queries_of, scene, truth_of
 
 FRAMES = 10
 BLUR = 3.0  # px by which motions bleed into each other at edges
 CHAIN = WalkOptions(cycle_threshold=3.0, intervals=(1, 2, 4))
-ASKED = CHAIN.model_copy(update={"slip_fall": 0.3})
 TEXTURE = np.random.default_rng(0).integers(0, 255, (40, 60, 3)).astype(np.uint8)
 
 
@@ -33,17 +33,17 @@ TEXTURE = np.random.default_rng(0).integers(0, 255, (40, 60, 3)).astype(np.uint8
 def test_features_and_pixels_have_to_say_so(fall, moved, slips):
     xy = np.float32([[20, 20], [30, 15]])
     frames = np.stack([TEXTURE, np.roll(TEXTURE, moved, axis=1)])
-    assert drifted(frames, (0, 1), xy, xy, np.full(2, fall), 0.3).tolist() == [slips, slips]
+    assert drifted(frames, (0, 1), xy, xy, np.full(2, fall)).tolist() == [slips, slips]
 
 
 def test_a_change_is_measured_by_the_contrast_of_what_is_left():
     """30 grey levels are another surface on a plain wall, and half a pixel in fine texture."""
     wall, xy = np.full((40, 60, 3), 120, np.uint8), np.float32([[20, 20]])
     fall = np.array([0.8])
-    assert drifted(np.stack([wall, wall + np.uint8(30)]), (0, 1), xy, xy, fall, 0.3).all()
+    assert drifted(np.stack([wall, wall + np.uint8(30)]), (0, 1), xy, xy, fall).all()
     fine = np.minimum(TEXTURE, 225)
-    assert not drifted(np.stack([fine, fine + np.uint8(30)]), (0, 1), xy, xy, fall, 0.3).any()
-    assert not drifted(np.stack([wall, wall + np.uint8(2)]), (0, 1), xy, xy, fall, 0.3).any()  # noise
+    assert not drifted(np.stack([fine, fine + np.uint8(30)]), (0, 1), xy, xy, fall).any()
+    assert not drifted(np.stack([wall, wall + np.uint8(2)]), (0, 1), xy, xy, fall).any()  # noise
 
 
 @pytest.fixture(scope="module")
@@ -70,8 +70,8 @@ def test_a_point_that_is_covered_is_called_hidden_instead_of_riding_on(made, ble
     features = np.concatenate([own, np.full_like(own[..., :1], 0.8)], axis=-1)
     tracks, visible = truth_of(made, queries)
     found = {}
-    for name, options in (("not asked", CHAIN), ("asked", ASKED)):
-        walked = chain_flows(CheckedEvidence(bleeding, options, features, frames), queries, FRAMES)
+    for name, evidence in (("not asked", Evidence), ("asked", CheckedEvidence)):
+        walked = chain_flows(evidence(bleeding, CHAIN, features, frames), queries, FRAMES)
         near = np.linalg.norm(walked.tracks - tracks, axis=-1) < 2
         hidden = ~visible & (tracks >= 0).all(-1) & (tracks <= made.size[0] - 1).all(-1)
         found[name] = walked.visible[hidden].mean(), (walked.visible & near)[visible].mean()
@@ -87,7 +87,7 @@ def test_looks_are_not_asked_of_a_querys_first_step(made, bleeding):
     frames = render(made)
     features = np.random.default_rng(0).normal(size=object_features(made).shape).astype(np.float16)
     queries = np.float32([[4, 30, 30]])
-    options = ASKED.model_copy(update={"appearance_threshold": -1.0})
+    options = CHAIN.model_copy(update={"appearance_threshold": -1.0})
     frames[5:] = 255 - frames[5:]  # and the pixels change
     walked = chain_flows(CheckedEvidence(bleeding, options, features, frames), queries, FRAMES)
     assert walked.visible[4:6, 0].all()

@@ -32,7 +32,7 @@ class Flows:
 
 
 def walked(covered, start=0):
-    evidence = CheckedEvidence(Flows(covered), WalkOptions(refuse_leaps=True))
+    evidence = CheckedEvidence(Flows(covered), WalkOptions(), images=np.zeros((FRAMES, *Flows.size, 3), np.uint8))
     found = chain_flows(evidence, np.float32([[start, POINT, 30]]), FRAMES)
     return found.tracks[:, 0, 0], found.visible[:, 0]
 

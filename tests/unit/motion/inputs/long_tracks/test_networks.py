@@ -19,7 +19,6 @@ from tests.fakes.cuda import fake_cuda
 from tests.unit.correspondences.features.test_resnet import random_resnet
 from tests.unit.correspondences.features.test_vit import authors_file
 from tests.unit.correspondences.flow.scenes import shifted_texture
-from tests.unit.correspondences.flow.weights import formula_weights
 from tests.unit.motion.inputs.long_tracks.made import small
 from tests.unit.trackers.redetection import test_semantic
 
@@ -28,15 +27,12 @@ encoded = test_semantic.encoded
 
 @pytest.fixture
 def all_networks(tmp_path, monkeypatch, encoded):
-    """A video of two windows, and a preset with ResNet, DINOv2, RAFT and CoTracker."""
-    install_cotracker(monkeypatch)
+    """A video of two windows, and a preset with ResNet and DINOv2."""
     monkeypatch.setattr("everypoint.config.trackers.PIXELS", 1)
-    torch.save(formula_weights(small=True), tmp_path / "raft.pth")
-    raft = {"weights": str(tmp_path / "raft.pth"), "iterations": 1}
+    monkeypatch.setattr("everypoint.motion.inputs.long_tracks.chained.SPAN_FRAMES", 8)
     changes = {
         "features": {"weights": random_resnet(tmp_path)[1], "precision": "float32"},  # as on a GPU
-        "long_tracks": {"raft": raft, "span": 8, "per_frame": 40, "selected": 50},
-        "sparse": {"cotracker": {"weights": str(cotracker_weights(tmp_path / "cotracker.pth")), "grid": 4}},
+        "long_tracks": {"per_frame": 40, "selected": 50},
     }
     clip = everypoint.open_clip(test_semantic.covered()[4:14], "draft", on_cut="ignore")
     return SparseVideo(clip.frames, clip.meta), load_preset("motion-model", {"motion-model": changes})
@@ -44,9 +40,9 @@ def all_networks(tmp_path, monkeypatch, encoded):
 
 @pytest.mark.slow
 def test_stored_outputs_give_the_same_tracks_without_any_network(all_networks, tmp_path, monkeypatch, encoded):
-    networks = Networks(*all_networks, 0, "cpu")
-    expected = long_tracks_of(networks, None, None, 0, threads=1)
-    networks.write_all(tmp_path / "stored", threads=2)
+    networks = Networks(*all_networks, "cpu")
+    expected = long_tracks_of(networks, networks.preset.flow, [], None, 0, threads=1)
+    networks.write_all(tmp_path / "stored")
     encoded.clear()
     selection = set(load_network(WEIGHTS).modules())
 
@@ -55,7 +51,9 @@ def test_stored_outputs_give_the_same_tracks_without_any_network(all_networks, t
         return module.forward(*inputs)
 
     monkeypatch.setattr(torch.nn.Module, "__call__", only_the_selection)
-    found = long_tracks_of(StoredNetworks(*all_networks, tmp_path / "stored"), None, None, 0, threads=3)
+    found = long_tracks_of(
+        StoredNetworks(*all_networks, tmp_path / "stored"), networks.preset.flow, [], None, 0, threads=3
+    )
     assert not encoded
     assert expected.key_times is not None
     np.testing.assert_equal(vars(found), vars(expected))
@@ -64,12 +62,12 @@ def test_stored_outputs_give_the_same_tracks_without_any_network(all_networks, t
 @pytest.mark.slow
 def test_the_networks_run_on_a_gpu(all_networks, tmp_path):
     with fake_cuda() as waits:
-        networks = Networks(*all_networks, 0, "cuda")
+        networks = Networks(*all_networks, "cuda")
         networks.resnet()
         assert waits["cpu"] == len(networks.video.frames)
-        networks.write_all(tmp_path / "stored", threads=1)
+        networks.write_all(tmp_path / "stored")
     found = StoredNetworks(*all_networks, tmp_path / "stored").resnet()
-    np.testing.assert_allclose(found.astype(int), Networks(*all_networks, 0, "cpu").resnet(), atol=1)
+    np.testing.assert_allclose(found.astype(int), Networks(*all_networks, "cpu").resnet(), atol=1)
 
 
 @pytest.mark.slow

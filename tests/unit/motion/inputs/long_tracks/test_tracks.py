@@ -14,14 +14,15 @@ from everypoint.config.flow import Dis
 from everypoint.config.matches import MatchOptions
 from everypoint.config.tracking.long_tracks import LongTrackOptions
 from everypoint.correspondences.features.compact import compact
+from everypoint.correspondences.filter.checked import FlowMasks, Rejections, check_flows
 from everypoint.correspondences.filter.video import MatchVideo
 from everypoint.errors import ArtifactError
-from everypoint.geometry import inside_index
+from everypoint.motion.inputs.long_tracks import chained
 from everypoint.motion.inputs.long_tracks import consensus as votes
 from everypoint.motion.inputs.long_tracks.camera import camera_of
 from everypoint.motion.inputs.long_tracks.chained import chained_tracks, corrected
 from everypoint.motion.inputs.long_tracks.first_depth import depth_maps, track_depths
-from everypoint.motion.inputs.long_tracks.from_matches import tracks_from_matches
+from everypoint.motion.inputs.long_tracks.flows import FilteredFlows
 from everypoint.motion.inputs.long_tracks.given import given_tracks
 from tests.unit.motion.inputs.long_tracks import made
 from tests.unit.motion.inputs.long_tracks.made import BACKGROUND, FRAMES, SIZE, SQUARE, exact_tracks
@@ -36,8 +37,9 @@ def no_features(frames):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("span", [6, 96])
-def test_flows_give_the_true_tracks_mostly_of_what_moves(span):
-    options = LongTrackOptions(per_frame=60, span=span)
+def test_flows_give_the_true_tracks_mostly_of_what_moves(span, monkeypatch):
+    monkeypatch.setattr(chained, "SPAN_FRAMES", span)
+    options = LongTrackOptions(per_frame=60)
     found = chained_tracks(made.images(), FLOW, exact_tracks().appearance, options, 0, 1)
     for t in (0, 4, FRAMES - 3):
         _, here, there = found.shown(t, t + 2)
@@ -49,27 +51,35 @@ def test_flows_give_the_true_tracks_mostly_of_what_moves(span):
     assert np.array_equal(again.xy, found.xy)
 
 
+def from_stored_flows(folder, features=None, factor=1):
+    """The tracks of flows that move everything by (2, 1) px per frame, in frames that are enlarged by ``factor``."""
+    store = constant_store(folder, FRAMES, SIZE, (2, 1))
+    masks = FlowMasks(check_flows(MatchVideo(store, features, MatchOptions(appearance_gap=1)), Rejections()), store)
+    frames = np.zeros((FRAMES, factor * SIZE[0], factor * SIZE[1], 3), np.uint8)
+    return chained_tracks(
+        frames, FilteredFlows(store, masks), no_features(FRAMES), LongTrackOptions(per_frame=20), 0, 1
+    )
+
+
 @pytest.mark.slow
-def test_tracks_from_matches_are_visible_where_the_published_filter_accepts_them(tmp_path):
+def test_tracks_are_occluded_where_the_filter_has_rejected_their_flows(tmp_path, monkeypatch):
+    monkeypatch.setattr(chained, "SPAN_FRAMES", 6)
     features = np.ones((FRAMES, 4, 6, 2), np.float16)
-    features[-1, ..., 0] = -1  # nothing resembles the last frame
-    store, black = constant_store(tmp_path, FRAMES, SIZE, (2, 1)), np.zeros((FRAMES, *SIZE, 3), np.uint8)
-    video = MatchVideo(store, features, MatchOptions(appearance_gap=1), images=black)
-    found = tracks_from_matches(video, no_features(FRAMES), LongTrackOptions(per_frame=20, span=6), 0)
-    times, inside = found.first[:, None] + np.arange(6), inside_index(found.xy, *SIZE)
-    rows = inside.all(1) & (found.visible.sum(1) > 1)
-    assert set(times[rows].ravel()) == set(range(FRAMES))
-    assert np.allclose(np.diff(found.xy[rows], axis=1), (2, 1), atol=1e-3)
-    assert np.array_equal(found.visible[rows], times[rows] < FRAMES - 1)
+    features[-2, ..., 0] = -1  # nothing resembles this frame, in which no track starts
+    found = from_stored_flows(tmp_path, features)
+    assert not len(found.shown(FRAMES - 2)[0])
+    assert len(found.shown(FRAMES - 3, FRAMES - 1)[0]) > 20
 
 
-def test_stored_flows_are_chained_window_by_window(tmp_path):
-    store, options = constant_store(tmp_path, FRAMES, SIZE, (2, 1)), LongTrackOptions(per_frame=20, span=6)
-    found = chained_tracks(made.images(), store, no_features(FRAMES), options, 0, 1)
+@pytest.mark.slow_repeats
+@pytest.mark.parametrize("factor", [2, 1])
+def test_stored_flows_are_chained_window_by_window_in_enlarged_frames(tmp_path, monkeypatch, factor):
+    monkeypatch.setattr(chained, "SPAN_FRAMES", 6)
+    found = from_stored_flows(tmp_path, factor=factor)
     for t in range(FRAMES - 1):
         rows, here, there = found.shown(t, t + 1)
         assert len(rows) > 20
-        np.testing.assert_allclose(there - here, np.broadcast_to([2, 1], here.shape), atol=0.01)
+        np.testing.assert_allclose(there - here, np.broadcast_to([2 * factor, factor], here.shape), atol=0.01)
 
 
 def plain_consensus(tracks, query, neighbours):
@@ -141,17 +151,12 @@ def test_the_first_depth_has_the_order_of_the_layers(layers):
     assert (np.diff([np.median(depth[layer == k]) for k in range(len(layers))]) < -0.3).all()
 
 
-def test_whole_tracks_are_cut_into_windows_and_checked_by_appearance():
+def test_whole_tracks_are_cut_into_windows():
     true = exact_tracks(count=200)
     xy, visible = true.xy.swapaxes(0, 1), true.visible.T
     found = given_tracks(xy, visible, replace(true, xy=true.xy[:0, :6]))
     for t in range(FRAMES - 1):
         assert set(map(tuple, found.shown(t, t + 1)[2])) == set(map(tuple, true.shown(t, t + 1)[2]))
-    first = made.shown(xy[0] + np.array([[[-2]], [[2]]]), 0, (BACKGROUND, SQUARE))
-    seen = visible[:3].all(0) & (first[0] == first[1])  # features blur at the outline
-    checked = given_tracks(xy[:, seen], np.ones_like(visible[:, seen]), true, 0.5)
-    inside = (np.abs(true.xy[seen] - [47.5, 31.5]) < [47, 31]).all(-1)
-    assert (checked.visible == true.visible[seen])[inside].mean() > 0.98 > true.visible[seen][inside].mean()
 
 
 def test_compact_features_keep_what_differs_and_drop_what_all_share():

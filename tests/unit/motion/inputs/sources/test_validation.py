@@ -7,14 +7,13 @@ import os
 import numpy as np
 import pytest
 
+import everypoint
 from everypoint.base.artifacts.runs import events
 from everypoint.base.artifacts.runs.notes import notes_of, write_source_notes
 from everypoint.base.artifacts.video import write_video
-from everypoint.config.trackers import ModelPreset
 from everypoint.errors import InputError
 from everypoint.motion.inputs.sources.cotracker import CotrackerSource
-from everypoint.pipeline.plan.preset_jobs import optimize_job
-from everypoint.pipeline.stages import long_tracks, networks, sparse
+from everypoint.pipeline.stages import source_tracks, sparse
 from everypoint.trackers.trained.point_tracks import PointTracks
 from tests.unit.correspondences.flow.test_agreement import moving_texture
 from tests.unit.motion.inputs.depth.videos import frames_and_meta
@@ -33,26 +32,22 @@ def run(tmp_path, monkeypatch):
 
     def run(stage, xy, visible=1):
         scores = np.full(xy.shape[:2], visible, np.float32)
-        group = PointTracks(xy.astype(np.float32), scores, scores), scores.astype(np.uint8)
-        monkeypatch.setattr(CotrackerSource, "_groups", lambda *_: [group])
+        queries, errors = np.insert(xy[0], 0, 0, axis=1), np.full((2, *scores.shape), 0 if visible else np.inf)
+        group = queries, PointTracks(xy.astype(np.float32), scores, scores), *errors
+        monkeypatch.setattr(CotrackerSource, "_round_trips", lambda *_: [group])
         monkeypatch.setattr(CotrackerSource, "describe", lambda _: {})
         if stage == "sparse":
             output, options = tmp_path / "sparse/key/matches.npz", {"source": {"cotracker": {}}, "per_pair": 200}
             sparse.run(**common, options=options, output=str(output), statistics=str(output.with_name("sparse.json")))
         else:
-            preset = ModelPreset(flow=None, sparse={"cotracker": {}}, long_tracks={}, semantic=None)
-            job = optimize_job("model", preset).training_data
-            stored = str(tmp_path / "networks") if stage == "networks" else None
-            if stored:
-                networks.run(**common, job=job, output=stored)
-            output = tmp_path / "long_tracks/key/long_tracks.npz"
-            long_tracks.run(**common, job=job, output=str(output), networks=stored)
+            output = tmp_path / "source_tracks/key/tracks.npz"
+            source_tracks.run(**common, options={"source": {"cotracker": {}}}, output=str(output))
         return notes_of(tmp_path)
 
     return run
 
 
-@pytest.mark.parametrize("stage", ["sparse", "long_tracks", "networks"])
+@pytest.mark.parametrize("stage", ["sparse", "source_tracks"])
 def test_tracks_that_stand_still_are_named_and_true_ones_are_not(run, stage, tmp_path, monkeypatch):
     monkeypatch.setenv(events.VARIABLE, str(tmp_path / "events"))
     (note,) = run(stage, STILL)
@@ -65,12 +60,12 @@ def test_tracks_that_stand_still_are_named_and_true_ones_are_not(run, stage, tmp
 def test_a_tracker_that_sees_nothing_is_blamed_instead_of_the_video(run):
     assert run("sparse", XY, visible=0)[0].startswith("the source cotracker shows no point in two frames")
     with pytest.raises(InputError, match=r"come from cotracker alone.*cotracker\.weights, sparse\.cotracker\.visib"):
-        run("long_tracks", XY, visible=0)
+        everypoint.fit(FRAMES, options={"flow": None, "features": None, "sparse": {"cotracker": {}}})
 
 
 def test_a_later_configuration_withdraws_the_warning_about_the_same_source(tmp_path):
-    write_source_notes(tmp_path / "long_tracks/old", {"cotracker": ["wrong"], "tracks": ["swapped"]})
-    for path in tmp_path.glob("long_tracks/old/*"):
+    write_source_notes(tmp_path / "source_tracks/old", {"cotracker": ["wrong"], "tracks": ["swapped"]})
+    for path in tmp_path.glob("source_tracks/old/*"):
         os.utime(path, (0, 0))
-    write_source_notes(tmp_path / "long_tracks/new", {"cotracker": []})
+    write_source_notes(tmp_path / "source_tracks/new", {"cotracker": []})
     assert notes_of(tmp_path) == ["swapped"]

@@ -17,7 +17,7 @@ from tests.unit.pipeline.plan.resources import test_needs
 
 videos = test_needs.videos
 pytestmark = pytest.mark.usefixtures("videos")
-WITH_RAFT = {"motion-model": {"long_tracks": {"raft": {}}}}
+WITH_RAFT = {"motion-model": {"flow": {"kind": "raft"}}}
 
 
 def on_cluster(preset="motion-model", resources=None, **keys):
@@ -29,8 +29,8 @@ def on_cluster(preset="motion-model", resources=None, **keys):
 
 def wildcards(needs, stage, video="short"):
     own = {} if stage == "frames" else {"preset": needs.plan.config.methods[0]}
-    if stage in ("networks", "long_tracks"):
-        own = {"key": next(iter(needs.plan.jobs["long_tracks"]))}
+    if stage in ("source_tracks", "long_tracks"):
+        own = {"key": next(iter(needs.plan.jobs[stage]))}
     return Wildcards(fromdict={"video": video} | own)
 
 
@@ -66,9 +66,9 @@ def test_after_a_failure_each_job_of_that_video_runs_alone():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("overrides", "apart"), [({}, False), (WITH_RAFT, True)])
-def test_no_gpu_waits_for_the_chaining(overrides, apart):
-    _, needs = on_cluster(overrides=overrides)
+@pytest.mark.parametrize(("device", "apart"), [("auto", False), ("cuda", True)])
+def test_no_gpu_waits_for_the_chaining(device, apart):
+    _, needs = on_cluster("omnimotion-raft", device=device)
     job = wildcards(needs, "long_tracks")
     assert bool(needs.networks(job)) == apart
     assert needs.of("long_tracks")["gpu"](job) == 0
@@ -91,7 +91,7 @@ def test_omnimotion_requests_the_time_that_its_authors_report():
 def test_only_the_jobs_that_import_a_package_get_its_environment(monkeypatch):
     changes = {"source": "cotracker", "model": {"nvp": {"code": "hash", "hash_grid": "tinycudann"}}}
     placement, needs = on_cluster("omnimotion-fast", overrides={"omnimotion-fast": changes})
-    expected = {"networks": "cotracker", "long_tracks": "torch", "optimize": "tinycudann", "tracks": "torch"}
+    expected = {"source_tracks": "cotracker", "optimize": "tinycudann", "tracks": "torch"}
     for stage, name in expected.items():
         assert placement.environment(stage)(wildcards(needs, stage)) == f"../envs/{name}.yaml"
     monkeypatch.setattr("importlib.util.find_spec", lambda _: None)

@@ -1,0 +1,146 @@
+"""``everypoint init``: makes the working directory a Snakemake project that imports our workflow."""
+
+from __future__ import annotations
+
+import argparse
+import re
+from pathlib import Path
+from typing import Any
+
+from everypoint.errors import ConfigError
+from everypoint.pipeline.plan.files import workflow_folder
+
+CONFIG = Path("workflow_config.yaml")
+SNAKEFILE = Path("Snakefile")
+IMPORT = 'include: workflow_folder() / "Snakefile"'
+CHAINS: dict[str, dict[str, Any]] = {  # the keys of each choice of --chain
+    "raft": {"methods": ["omnimotion-raft"]},
+    "cotracker": {
+        "methods": ["omnimotion-cotracker"],
+        "variants": {"omnimotion-cotracker": {"preset": "omnimotion-raft", "source": "cotracker"}},
+    },
+}
+THRESHOLDS = {  # the filter's options in each chain, as an example of a change
+    "raft": "matches: {cycle_threshold: 2, appearance_threshold: 0.6}",
+    "cotracker": "sparse: {cotracker: {cycle_threshold: 2}, appearance_threshold: 0.6}",
+}
+
+
+def register(subparsers: Any) -> None:
+    """Add the command ``init``."""
+    parser = subparsers.add_parser(
+        "init",
+        help="write a Snakefile and a short configuration, so that snakemake runs in this folder",
+        description=f"Writes {SNAKEFILE}, {CONFIG} and Snakemake's profiles. It overwrites no file.",
+    )
+    source = parser.add_mutually_exclusive_group()
+    source.add_argument(
+        "videos",
+        nargs="?",
+        metavar="VIDEOS",
+        help="a folder of videos (default: videos, or this folder if it has some)",
+    )
+    source.add_argument("--dataset", metavar="NAME", help="instead of VIDEOS: tapvid-davis, or a data set's folder")
+    method = parser.add_mutually_exclusive_group()
+    method.add_argument(
+        "--chain",
+        nargs="?",
+        const="raft",
+        choices=list(CHAINS),
+        help="RAFT or CoTracker, then the filter by cycle consistency and DINOv2, then OmniMotion",
+    )
+    method.add_argument("--methods", nargs="+", metavar="PRESET", help="other presets (default: quick)")
+    parser.set_defaults(run=init)
+
+
+def init(arguments: argparse.Namespace) -> None:
+    """Write those files of a project that the working directory lacks."""
+    from everypoint.base.artifacts import atomic
+
+    if SNAKEFILE.exists() and IMPORT not in SNAKEFILE.read_text("utf-8", "replace"):
+        raise ConfigError("this folder has another Snakefile", cure="import ours as a module, see docs/experiments.md")
+    if CONFIG.exists() and (arguments.videos or arguments.dataset or arguments.chain or arguments.methods):
+        raise ConfigError(f"this folder has a {CONFIG} already", cure="edit it, or delete it and repeat the command")
+    keys = _keys_of(arguments)
+    files = {CONFIG: _config_text(keys, arguments.chain), SNAKEFILE: _snakefile_text(keys["methods"][0])}
+    for profile in sorted(workflow_folder().glob("profiles/*/*.yaml")):
+        # Keys decide for our rules. The user's own rules keep Snakemake's default triggers.
+        text = re.sub(r"(?m)^rerun-triggers:.*\n", "", profile.read_text("utf-8"))
+        files[profile.relative_to(workflow_folder())] = text
+    for path, text in files.items():
+        if path.exists():
+            print(f"kept {path}")
+        else:
+            atomic.write_text(path, text)
+            print(f"wrote {path}")
+    print("Next, `snakemake -n` shows the jobs, and `snakemake` runs them.")
+
+
+def _keys_of(arguments: argparse.Namespace) -> dict[str, Any]:
+    """The validated keys of the new configuration."""
+    from everypoint.config.load import parse_config
+
+    keys = CHAINS.get(arguments.chain) or {"methods": arguments.methods or ["quick"]}
+    if arguments.dataset:
+        keys = {"videos": None, "dataset": arguments.dataset} | keys | _tapvid_protocol(arguments.dataset)
+    else:
+        keys = {"videos": arguments.videos or _default_videos()} | keys
+    parse_config(keys, "the command line")
+    return keys
+
+
+def _tapvid_protocol(dataset: str) -> dict[str, Any]:
+    """The papers' frame size, query modes and published scores for one of TAP-Vid's data sets; empty for others."""
+    from everypoint.config.load import read_yaml
+
+    name = Path(dataset).stem.replace("_", "-")
+    if not name.startswith(("tapvid", "robotap")):
+        return {}
+    keys = read_yaml(workflow_folder() / "experiments" / "tapvid.yaml")
+    published = [scores for scores in keys["table"]["published"] if scores["dataset"] == name]
+    return {"frames": keys["frames"], "evaluate": keys["evaluate"], "table": {"name": "tapvid", "published": published}}
+
+
+def _default_videos() -> str:
+    """The folder ``videos``, unless that is missing and the working directory itself has video files."""
+    from everypoint.data.video.paths import VIDEO_SUFFIXES
+
+    has_videos = any(path.suffix.lower() in VIDEO_SUFFIXES for path in Path().iterdir())
+    return "." if has_videos and not Path("videos").exists() else "videos"
+
+
+def _config_text(keys: dict[str, Any], chain: str | None) -> str:
+    import yaml
+
+    text = "# `everypoint config reference` lists all keys. A video with NAME.annotations.npz beside it is scored.\n"
+    text += yaml.safe_dump(keys, sort_keys=False, allow_unicode=True, default_flow_style=None, width=120)
+    if chain:
+        text += "\n# The filter's thresholds, and the length of a fit:\n"
+        text += f"# overrides:\n#   {keys['methods'][0]}:\n#     {THRESHOLDS[chain]}\n#     optimize: {{steps: 2600}}\n"
+    return text
+
+
+def _snakefile_text(method: str) -> str:
+    return f"""\
+# snakemake -n                         shows the jobs, their time and their disk space
+# snakemake                            runs them on this machine, with the options in {CONFIG}
+# snakemake --workflow-profile slurm   submits them, to the partitions in profiles/slurm/partitions.yaml
+
+from everypoint.pipeline.plan.files import workflow_folder
+
+
+{IMPORT}
+
+
+# Add your own rules here. VIDEOS has the names of the videos. This example runs with `snakemake visibility`:
+#
+# rule visibility:
+#     input:
+#         expand("<results>/{{video}}/tracks/{method}/tracks.npz", video=VIDEOS),
+#     output:
+#         "visibility.txt",
+#     run:
+#         import everypoint
+#         shares = [f"{{path}} {{everypoint.load_tracks(path).visible.mean():.2f}}\\n" for path in input]
+#         Path(output[0]).write_text("".join(shares))
+"""

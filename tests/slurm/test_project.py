@@ -1,0 +1,29 @@
+"""The folder that ``everypoint init`` writes, on the cluster, with the commands of docs/chain.md."""
+
+import shlex
+
+import pytest
+import yaml
+
+from tests.slurm.conftest import VIDEOS
+from tests.workflow.conftest import add_scene
+from tests.workflow.test_chain_page import FIRST_RUN, ON_SLURM, fetch_weights, rows_of, typed
+
+pytestmark = pytest.mark.slurm
+
+
+def test_the_chain_ends_in_a_scored_report(workspace):
+    fetch_weights()
+    folder, (check, run) = workspace(), ON_SLURM
+    for name in VIDEOS:
+        add_scene(folder.videos, name, frames=3)
+    typed(folder.folder, FIRST_RUN[:1], device="cpu")  # jobs that are forks get no working GPU
+    (folder.folder / "profiles/slurm/partitions.yaml").write_text(
+        yaml.safe_dump({"partitions": {"cpu": {"max_gpu": 0}}})
+    )
+    typed(folder.folder, [f"{check} --stages=matches"])
+    folder.names_its_files, folder.profile = False, shlex.split(run)[1:]
+    folder.on_slurm(modules=None)
+    assert {row["video"] for row in rows_of(folder.results / "metrics.csv") if row["average_jaccard"]} == set(VIDEOS)
+    assert len(list(folder.folder.glob("results/*/filter/*/filter.json"))) == len(VIDEOS)
+    assert "SLURM job" in (folder.results / "alpha/logs/optimize.omnimotion-raft.log").read_text()
