@@ -23,6 +23,7 @@ from everypoint.config.applications.measure import MeasureOptions
 from everypoint.config.load import checked
 from everypoint.config.sections import OverlayOptions
 from everypoint.errors import InputError
+from everypoint.trackers.next_label import frames_to_label
 
 logger = logging.getLogger(__name__)
 
@@ -106,6 +107,10 @@ class Tracks(stored_tracks.Tracks):
     def measure(self, **options: Any) -> Measures:
         """Speeds, distances and angles. ``options`` are those of the section ``measure`` in docs/config.md."""
         return measures_of(self.unrolled(), options)
+
+    def frames_to_label(self, count: int = 3) -> list[int]:
+        """Up to so many frames in which a label would help the most points, the best first; see docs/few-labels.md."""
+        return frames_to_label(self.unrolled(), count)
 
     def plane(self, corners: ArrayLike | None = None, frame: int | None = None) -> Plane:
         """The motion of the flat surface on which most of these tracks lie.

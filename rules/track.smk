@@ -45,10 +45,31 @@ use rule torch_stage as optimize with:
         **params_of("optimize"),
 
 
+use rule torch_stage as appearance with:
+    """Fit a network to the labels of one video, and find their points in every frame.
+
+    Reads frames and queries.
+    """
+    input:
+        unpack(inputs_of("appearance", besides=["meta", "queries"])),
+        meta="<results>/{video}/frames/video.json",
+        queries="<results>/{video}/queries/queries.npz",
+    output:
+        "<results>/{video}/appearance/{preset}/peaks.npz",
+    pathvars:
+        job="appearance.{preset}",
+    threads: 1
+    resources:
+        **needs.of("appearance"),
+    params:
+        **params_of("appearance"),
+
+
 use rule torch_stage as tracks with:
     """Follow the queries through all frames with one preset.
 
-    Reads frames and queries; optimize, flow and features, as the preset chooses; objects and geometry, if made.
+    Reads frames and queries; optimize, flow and features, as the preset chooses; objects, geometry and appearance, if
+    made.
     """
     input:
         unpack(inputs_of("tracks", besides=["meta", "queries"])),

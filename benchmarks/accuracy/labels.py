@@ -1,68 +1,70 @@
-"""From SLEAP's labels of every fiftieth frame of two flies to all 1,500 frames, with one command.
+"""Living things with five labels per point: the share of the other labels that a tracker comes close to.
 
-    python benchmarks/accuracy/labels.py --methods draft quick
+    python benchmarks/accuracy/labels.py [--labels 5] [--methods draft quick]
 
-Runs ``everypoint import labels.slp --video flies.mp4`` and compares the frames between the labels with the rest of
-``flies.slp`` (test data of talmolab/sleap; its positions are probably a model's). Straight lines between the labels are
-the baseline. The flies stand still for most of the first 1,000 frames, so those in which a point moves are also listed.
+The labels of a point are spread evenly. The first is its query, and the others are its corrections. No clip marks
+occlusions, so only positions count. Straight lines between the labels are the baseline.
 """
 
 from __future__ import annotations
 
 import argparse
-import shutil
-import subprocess
-import sys
-import tempfile
+import time
 from pathlib import Path
 
 import numpy as np
-import psutil
-import sleap_io
 
-from benchmarks.common.data_folder import provide_data, shared_folder
-from everypoint.base.artifacts.stored_tracks import load_tracks
+import everypoint
+from benchmarks.common.data_folder import shared_folder
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.stored_tracks import DOUBTFUL
 
-FOOTAGE = shared_folder() / "data" / "footage"
-NEAR = 6.0  # px
+CLIPS = ("flies", "dancer", "dog", "horsejump-high")
+NEAR = 8 / 256  # of the frame's width and height
+MIN_SPAN_FRAMES = 100  # the labels of a shorter track are as far apart as those of a track through the whole video
+LINES = "straight lines"
 
 
 def main() -> None:
-    """Print one row per preset."""
+    """Print one row per method."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--methods", nargs="+", default=["draft"], metavar="PRESET")
-    parser.add_argument("--every", type=int, default=50, metavar="N", help="frames from one label to the next")
+    parser.add_argument("--methods", nargs="+", default=["draft", "quick"], metavar="PRESET")
+    parser.add_argument("--labels", type=int, default=5, metavar="N", help="per point")
     given = parser.parse_args()
-    provide_data()
-    project = sleap_io.load_slp(str(FOOTAGE / "flies.slp"), open_videos=False)
-    ids = [f"{track.name}/{node}" for track in project.tracks for node in project.skeleton.node_names]
-    truth = project.numpy().reshape(-1, len(ids), 2) + 0.5
-    labelled = np.isfinite(truth[..., 0]) & (np.arange(len(truth)) % given.every == 0)[:, None]
-    between = np.isfinite(truth[..., 0]) & ~labelled
-    last = truth[np.maximum.accumulate(np.where(labelled, np.arange(len(truth))[:, None], 0)), np.arange(len(ids))]
-    moving = between & (np.linalg.norm(truth - last, axis=-1) > NEAR)
+    titles = ["within 8 px, %", *CLIPS, "confident, %", "of these within 8 px, %", "seconds per clip"]
+    print(f"| method | {' | '.join(titles)} |\n{'|---' * (len(titles) + 1)}|")
+    for method in (LINES, *given.methods):
+        videos = (shared_folder() / "data" / "living" / f"{name}.mp4" for name in CLIPS)
+        rows = np.array([scores(video, method, given.labels) for video in videos])
+        near, *others = rows.mean(0)
+        cells = ("" if np.isnan(value) else f"{value:.1f}" for value in (near, *rows[:, 0], *others))
+        print(f"| {method if method == LINES else f'`{method}`'} | {' | '.join(cells)} |", flush=True)
 
-    def row(name: str, xy: np.ndarray, seconds: str) -> None:
-        error = np.linalg.norm(xy - truth, axis=-1)
-        shares = " | ".join(f"{100 * (error[of] < NEAR).mean():.1f}" for of in (between, moving))
-        print(f"| {name} | {shares} | {np.median(error[between]):.1f} | {error[labelled].max():.3f} | {seconds} |")
 
-    print(f"{labelled.sum()} labels; {between.sum()} positions between, {moving.sum()} over 6 px from the last label\n")
-    print("| | within 6 px, % | of those that moved, % | median, px | labels moved by, px | processor, s |")
-    print("|---" * 6 + "|")
-    row("straight lines", interpolated(truth, labelled), "")
-    with tempfile.TemporaryDirectory() as folder:
-        shutil.copyfile(FOOTAGE / "flies.mp4", Path(folder) / "flies.mp4")
-        (Path(folder) / "workflow_config.yaml").write_text("overlay: {enabled: false}\n")
-        few = sleap_io.Labels([frame for frame in project if frame.frame_idx % given.every == 0])
-        sleap_io.save_slp(few, str(Path(folder) / "labels.slp"))
-        for preset in given.methods:
-            before = processor()
-            command = [sys.executable, "-m", "everypoint", "import", "labels.slp", "--video", "flies.mp4"]
-            subprocess.run([*command, "--methods", preset], cwd=folder, check=True, stdout=sys.stderr)
-            tracks = load_tracks(Path(folder) / "results" / "flies" / "tracks" / preset / "tracks.npz")
-            columns = [tracks.query_ids.tolist().index(name) for name in ids]
-            row(f"`{preset}`", tracks.xy[:, columns], f"{processor() - before:.0f}")
+def scores(video: Path, method: str, count: int) -> list[float]:
+    """The percentages of close positions, of confident ones and of close ones among these, and the processor time."""
+    truth = atomic.load_npz(video.with_suffix(".annotations.npz"))
+    xy, known = truth["points"].swapaxes(0, 1).clip(0, 1), ~truth["occluded"].T
+    labelled = evenly_spread(known, count)
+    scored, started = known & ~labelled, time.process_time()
+    if method == LINES:
+        return [100 * (np.linalg.norm(interpolated(xy, labelled) - xy, axis=-1) < NEAR)[scored].mean(), *[np.nan] * 3]
+    clip = everypoint.open_clip(video, method, on_cut="ignore", reuse=False)
+    sides, (n, t) = np.array(clip.meta.original_size[::-1]), np.nonzero(labelled.T)
+    places, later = np.column_stack([t, xy[t, n] * sides]).astype(np.float32), np.diff(n, prepend=-1) == 0
+    found = clip.track(places[~later], None, everypoint.Corrections(n[later], places[later], later[later]))
+    near, sure = (np.linalg.norm(found.xy / sides - xy, axis=-1) < NEAR)[scored], found.confidence[scored] >= DOUBTFUL
+    return [100 * near.mean(), 100 * sure.mean(), 100 * near[sure].mean(), time.process_time() - started]
+
+
+def evenly_spread(known: np.ndarray, count: int) -> np.ndarray:
+    """So many of the ``known`` labels of each point, bool [T, N]."""
+    chosen = np.zeros_like(known)
+    for n, times in enumerate(map(np.flatnonzero, known.T)):
+        span = times[-1] - times[0] + 1
+        own = count if span >= MIN_SPAN_FRAMES else max(1, round(count * span / len(known)))
+        chosen[times[np.abs(times - np.linspace(times[0], times[-1], own)[:, None]).argmin(1)], n] = True
+    return chosen
 
 
 def interpolated(truth: np.ndarray, labelled: np.ndarray) -> np.ndarray:
@@ -71,12 +73,6 @@ def interpolated(truth: np.ndarray, labelled: np.ndarray) -> np.ndarray:
     for n, axis in np.ndindex(truth.shape[1:]):
         xy[:, n, axis] = np.interp(t, t[labelled[:, n]], truth[labelled[:, n], n, axis])
     return xy
-
-
-def processor() -> float:
-    """Seconds that finished commands have taken."""
-    times = psutil.Process().cpu_times()
-    return times.children_user + times.children_system
 
 
 if __name__ == "__main__":

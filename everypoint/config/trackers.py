@@ -18,6 +18,7 @@ from everypoint.config.matches import CotrackerOptions, MatchOptions, MatchSourc
 from everypoint.config.models import Cadex, MotionModel
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.config.published import PublishedOptions
+from everypoint.config.tracking.appearance import AppearanceOptions
 from everypoint.config.tracking.draft import DraftOptions
 from everypoint.config.tracking.long_tracks import MOST_FRAMES, LongTrackOptions
 from everypoint.config.tracking.semantic import MIN_SIDE_PX, SMALL_FRAME_PX, SemanticOptions
@@ -118,6 +119,11 @@ class Preset(Options):
         return None
 
     @property
+    def learner(self) -> tuple[AppearanceOptions, ResNet] | None:
+        """The options and the backbone with which it learns the appearance of labelled points, if it does."""
+        return None
+
+    @property
     def uses_key_frames(self) -> bool:
         """Whether its expensive steps run on key frames alone, so that its time depends on how much moves."""
         return False
@@ -178,6 +184,11 @@ class WalkPreset(FlowPreset):
         description="False: search with DINOv2 only in frames of at least 84,000 pixels, and only in videos that are "
         "short enough to be tracked at once.",
     )
+    appearance: Added[AppearanceOptions | None] = Field(
+        AppearanceOptions(),
+        description="Learn the appearance of corrected points once one of them is labelled in three frames. Needs "
+        "`resnet` as `features`. Null: only track between the labels.",
+    )
     alltracker: AllTrackerOptions | None = Field(
         None, description="AllTracker, whose tracks are further candidates of the selection. Null: none."
     )
@@ -197,6 +208,10 @@ class WalkPreset(FlowPreset):
     @property
     def semantic_search(self) -> SemanticOptions | None:
         return self.semantic if self.features else None
+
+    @property
+    def learner(self) -> tuple[AppearanceOptions, ResNet] | None:
+        return (self.appearance, self.features) if self.appearance and isinstance(self.features, ResNet) else None
 
     def has_semantic_search(self, size: tuple[int, int]) -> bool:
         """Whether DINOv2 searches lost points in a video whose frames have the ``size`` (H, W)."""

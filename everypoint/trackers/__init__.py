@@ -7,6 +7,8 @@ sweep/                         leads ``live``, ``draft`` and ``quick`` through a
 revisit/                       finds points again by matching whole frames
 flight/                        follows small things by their motion, for ``quick``
 bundled                        lets newly trained weights stand in for the bundled ones
+anchored, stretches, fusion    track points between their labels; ``next_label`` proposes a further one
+appearance/                    learns from these labels, for ``quick``
 blocks, corrections, dense, refill   what can be done with any tracker
 causal, exposure               the interface of trackers that follow a stream, and their guard against bad exposure
 

@@ -6,6 +6,7 @@ It is the engine of :class:`everypoint.pipeline.clip.clip.Clip`, through which a
 from __future__ import annotations
 
 import functools
+import weakref
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -19,16 +20,20 @@ from everypoint.base.artifacts.points import NO_CORRECTIONS, Corrections
 from everypoint.base.artifacts.stored_dense import Dense
 from everypoint.base.artifacts.stored_tracks import Tracks, describe
 from everypoint.base.artifacts.video import VideoMeta
-from everypoint.base.track_arrays import Follow, TracksWithError, cut
+from everypoint.base.track_arrays import Follow, TracksWithError, concatenate_tracks, cut
 from everypoint.config.trackers import FlowPreset, Preset, WalkPreset
 from everypoint.config.tracking.semantic import MIN_SIDE_PX
 from everypoint.data.video.views import enlarged, window
 from everypoint.errors import InputError, TrainingError
 from everypoint.geometry import queries_to_index, scale_index, tracks_to_original
+from everypoint.trackers.anchored import AnchoredTracks, EditCache, Sources, anchored_labels
+from everypoint.trackers.appearance.learner import Learner, are_enough
 from everypoint.trackers.base import open_tracker
-from everypoint.trackers.corrections import correct, pin, with_queries
+from everypoint.trackers.blocks import in_saved_blocks
+from everypoint.trackers.corrections import corrections_of, occlude, pin, with_queries
 from everypoint.trackers.dense import dense_tracks, followed
-from everypoint.trackers.growing import GrowingPoints
+from everypoint.trackers.growing import Group, Growing, GrowingPoints, NearestFirst, groups_of
+from everypoint.trackers.preview import rated_of
 from everypoint.trackers.quick.preparation import FlowPreparation, Preparation
 from everypoint.trackers.quick.step_tracker import in_one_step
 from everypoint.trackers.quick.tracker import QuickTracker
@@ -76,6 +81,8 @@ class ClipTracker:
         self._size, self._seed, self._unfinished, self._keep = preset.tracked_size(meta.size), seed, unfinished, keep
         self._inputs = replace(inputs, threads=threads, original_size=meta.original_size, cuts=tuple(meta.cuts))
         self.device, self.threads = device, threads
+        self._edits, self._excerpt = EditCache(), dict[range, "ClipTracker"]()  # the latest, for further corrections
+        self._groups = weakref.WeakValueDictionary[bytes, Group]()  # by query, while a result of `grow` uses them
 
     @functools.cached_property
     def preparation(self) -> Preparation:
@@ -133,13 +140,14 @@ class ClipTracker:
         Raises :class:`TrainingError` where the preset's model gives positions that are no numbers.
         """
         corrections = corrections or NO_CORRECTIONS
-        asked, corrected = self._to_index(queries, corrections)
-        if len(corrections.column):
-            excerpts = self.preset.fits_model  # a model's tracks depend on the frames that it sees
-            found = correct(asked, corrected, self._with_error, self._images, self._within, fixed_ranges=excerpts)
-        else:
-            found = self._with_error(asked)
-        positions, visible, confidence, error = found = self.in_original(found)
+        columns, anchored = self._anchored(queries, corrections)
+        free = np.setdiff1d(np.arange(len(queries)), columns)
+        parts = [anchored.finish()] if anchored else []
+        if len(free) or not anchored:
+            parts.append(self._in_window(queries[free], range(len(self.frames))))
+            occlude(parts[-1], queries[free], corrections_of(corrections, free))
+        found = concatenate_tracks(parts).columns(np.argsort(np.append(columns, free))) if anchored else parts[0]
+        positions, visible, confidence, error = found
         pin(found, labels := with_queries(queries, corrections), range(len(self.frames)))
         end_at_cuts(found, labels, self.meta.cuts)
         if not np.isfinite(positions).all():
@@ -167,8 +175,60 @@ class ClipTracker:
             found = cut(TracksWithError.of(self._follow(asked)), frames, np.arange(len(asked)))
         return found._replace(tracks=scale_index(found.tracks, self._size, self.meta.size))
 
-    def _with_error(self, queries: np.ndarray) -> TracksWithError:
-        return TracksWithError.of(self._follow(queries))
+    def excerpt(self, frames: range, keep: int) -> ClipTracker:
+        """The tracker of some successive frames as a video of their own, if the preset :attr:`has_excerpts`."""
+        cuts = [cut - frames.start for cut in self.meta.cuts if cut in frames[1:]]
+        made = ClipTracker(
+            self._inputs.of_frames(window(self.frames, frames), frames.start),
+            replace(self.meta, frames=len(frames), cuts=cuts),
+            self.preset,
+            self.name,
+            seed=self._seed,
+            device=self.device,
+            threads=self.threads,
+            unfinished=self._unfinished and self._unfinished / f"from-{frames.start}",
+            keep=keep,
+        )
+        if isinstance(self.preset, WalkPreset):
+            made.preparation.cut_threshold = self.preparation.cut_threshold
+        return made
+
+    @property
+    def has_excerpts(self) -> bool:
+        """Whether the preset needs nothing that belongs to the whole video, as models and stored flows do."""
+        return self._inputs.model is None and not self.preset.stored_flows
+
+    def _anchored(self, queries: np.ndarray, corrections: Corrections) -> tuple[np.ndarray, AnchoredTracks | None]:
+        """The columns of the points with visible corrections, and what tracks them."""
+        if not corrections.visible.any():
+            return np.zeros(0, int), None
+        columns, labels = anchored_labels(queries, corrections)
+        learn = self._learner.peaks if self._learner and are_enough(labels) else None
+        shape, has_windows = (len(self.frames), *self.meta.original_size), self.has_excerpts or bool(self._within)
+        return columns, AnchoredTracks(columns, labels, Sources(shape, self._paths, has_windows, learn), self._edits)
+
+    @functools.cached_property
+    def _learner(self) -> Learner | None:
+        options = self.preset.learner
+        return options and Learner(self.frames, self.meta, *options, self._seed, self.device, self._inputs.appearance)
+
+    def _paths(self, labels: np.ndarray, frames: range) -> TracksWithError:
+        """Track labels [N, 3] through a window. A job saves the result, from which another process can continue."""
+        follow = functools.partial(self._in_window, frames=frames)
+        if self._unfinished and len(frames) < len(self.frames):
+            return in_saved_blocks(follow, labels, len(labels), self._unfinished / f"{frames.start}-{frames.stop}")
+        return follow(labels)
+
+    def _in_window(self, queries: np.ndarray, frames: range) -> TracksWithError:
+        """The tracks of queries [N, 3] in a window or in all frames. Both are in pixels of the original frames."""
+        if len(frames) == len(self.frames):
+            return self.in_original(TracksWithError.of(self._follow(self._to_index(queries))))
+        if not self.has_excerpts and self._within:
+            return self.in_original(TracksWithError.of(self._within(self._to_index(queries), frames)))
+        self._excerpt = {of: tracker for of, tracker in self._excerpt.items() if of == frames}
+        tracker = self._excerpt.get(frames) or self.excerpt(frames, self._keep)
+        self._excerpt = {frames: tracker} if self._keep else {}
+        return rated_of(tracker.track(queries - np.array([frames.start, 0, 0], np.float32), [""] * len(queries)))
 
     @property
     def _within(self) -> Callable[[np.ndarray, range], TracksWithError] | None:
@@ -176,11 +236,18 @@ class ClipTracker:
         sweeps = self.preset.reads_on_demand or (self.grows and len(self._quick.steps) > 1)
         return self._follow_within if sweeps else getattr(self._follow, "within", None)
 
-    def grow(self, queries: np.ndarray, corrections: Corrections = NO_CORRECTIONS) -> GrowingPoints:
+    def grow(self, queries: np.ndarray, corrections: Corrections = NO_CORRECTIONS) -> Growing:
         """The same tracks, step by step, for presets that compute cheap flows."""
         if not self.grows:
             raise InputError(f"the preset {self.name} cannot track step by step", cure="use quick")
-        return GrowingPoints(self._quick, self._images, *self._to_index(queries, corrections))
+        columns, anchored = self._anchored(queries, corrections)
+        asked, free = self._to_index(queries), np.setdiff1d(np.arange(len(queries)), columns)
+        groups = groups_of(self._quick, asked[free], self._groups) if len(free) else []
+        parts: list[Growing] = [
+            GrowingPoints(group, free[[of is group for of in groups]], asked, corrections, self.in_original)
+            for group in dict.fromkeys(groups)
+        ]
+        return NearestFirst([*parts, anchored] if anchored else parts)
 
     @property
     def grows(self) -> bool:
@@ -188,7 +255,7 @@ class ClipTracker:
         return self.preset.grows
 
     def to_original(self, positions: np.ndarray) -> np.ndarray:
-        """Positions [..., 2] of :meth:`grow` in raster pixels of the original frames."""
+        """The tracker's positions [..., 2] in raster pixels of the original frames."""
         return tracks_to_original(positions, self._size, self.meta.original_size)
 
     def in_original(self, found: TracksWithError) -> TracksWithError:
@@ -222,12 +289,9 @@ class ClipTracker:
         places = self.to_original(found.places)
         return Dense.of(frame, self.meta.original_size, places - places[frame], found.visible, self.made)
 
-    def _to_index(self, queries: np.ndarray, corrections: Corrections) -> tuple[np.ndarray, Corrections]:
-        """Both in index coordinates of the working frame."""
-        sizes = self.meta.original_size, self._size
-        return queries_to_index(queries, *sizes), corrections._replace(
-            places=queries_to_index(corrections.places, *sizes)
-        )
+    def _to_index(self, queries: np.ndarray) -> np.ndarray:
+        """Queries in index coordinates of the frames in which points are tracked."""
+        return queries_to_index(queries, self.meta.original_size, self._size)
 
     @functools.cached_property
     def _images(self) -> np.ndarray:

@@ -5,50 +5,67 @@ Both sweeps of a point advance on demand, so the result does not depend on the o
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from collections.abc import Callable, MutableMapping, Sequence
+from typing import Protocol
 
 import numpy as np
 
 from everypoint.base.artifacts.points import Corrections
 from everypoint.base.track_arrays import TracksWithError, cut
-from everypoint.trackers.corrections import Places, joined
+from everypoint.trackers.corrections import corrections_of, occlude
+from everypoint.trackers.preview import Piece
 from everypoint.trackers.quick.tracker import QuickTracker
 
 
-class Piece(NamedTuple):
-    """The final tracks of some points in successive frames."""
+class Growing(Protocol):
+    """Tracks that are computed step by step, in pixels of the original frames."""
 
-    columns: np.ndarray  # int [n], which points
-    first: int  # frame
-    tracks: TracksWithError  # [F, n], in index coordinates of the working frame
+    def distance(self, look: int, within: range) -> int | None:
+        """How many frames the next step is away from the frame ``look``; None if the frames ``within`` are final."""
+
+    def extend(self, look: int, within: range) -> list[Piece]:
+        """Take that step, and return what is new."""
+
+
+class NearestFirst:
+    """Several growing tracks as one."""
+
+    def __init__(self, parts: Sequence[Growing]) -> None:
+        self._parts = parts
+
+    def distance(self, look: int, within: range) -> int | None:
+        """See :class:`Growing`."""
+        return min(self._distances(look, within).values(), default=None)
+
+    def extend(self, look: int, within: range) -> list[Piece]:
+        """See :class:`Growing`."""
+        distances = self._distances(look, within)
+        return min(distances, key=distances.__getitem__).extend(look, within)
+
+    def _distances(self, look: int, within: range) -> dict[Growing, int]:
+        return {part: away for part in self._parts if (away := part.distance(look, within)) is not None}
 
 
 class Group:
-    """Some ``rows`` of all places, which begin in the same step. They are tracked through the frames ``span``."""
+    """The sweeps of index queries [N, 3] that begin in the same step."""
 
-    def __init__(self, tracker: QuickTracker, rows: np.ndarray, places: np.ndarray, span: range) -> None:
-        self.rows, self.span, self._tracker, self._places = rows, span, tracker, places
-        self._sweeps = tracker.start(places) if len(tracker.steps) > 1 else None
-        self.tracks = self._sweeps.tracks if self._sweeps else TracksWithError.empty(tracker.length, places)
-        self._next = {1: int(places[:, 0].min()), -1: int(places[:, 0].max()) - 1}  # frame of each sweep
+    def __init__(self, tracker: QuickTracker, queries: np.ndarray) -> None:
+        self.queries, self._tracker = queries, tracker
+        self._sweeps = tracker.start(queries) if len(tracker.steps) > 1 else None
+        self.tracks = self._sweeps.tracks if self._sweeps else TracksWithError.empty(tracker.length, queries)
+        self._next = {1: int(queries[:, 0].min()), -1: int(queries[:, 0].max()) - 1}  # frame of each sweep
 
     @property
     def final(self) -> range:
         """The frames that both sweeps have passed."""
         return range(self._next[-1] + 1, self._next[1])
 
-    def wanted(self, within: range) -> range:
-        """Those of the frames ``within`` through which it is tracked."""
-        return range(max(within.start, self.span.start), min(within.stop, self.span.stop))
+    def distances(self, look: int, within: range) -> dict[int, int]:
+        """How far from the frame ``look`` each direction's next step is, unless it has passed the frames ``within``."""
+        steps = {way: self._next_frames(way) for way in (-1, 1) if way * (within[::way][-1] - self._next[way]) >= 0}
+        return {way: max(min(frames) - look, look - max(frames), 0) for way, frames in steps.items()}
 
-    def steps_left(self, within: range, direction: int) -> range:
-        """The numbers of the steps that one sweep needs to reach the frames ``within``."""
-        frames, first = self.wanted(within)[::direction], self._next[direction]
-        if not frames or direction * (frames[-1] - first) < 0:
-            return range(0)
-        return self._tracker.steps.between(first, frames[-1], direction)
-
-    def next_frames(self, direction: int) -> range:
+    def _next_frames(self, direction: int) -> range:
         """The frames that the next step of one sweep decides, in its direction."""
         steps, first = self._tracker.steps, self._next[direction]
         return range(first, steps.last_decided(steps.at(first, direction), direction) + direction, direction)
@@ -56,86 +73,61 @@ class Group:
     def extend(self, direction: int) -> None:
         """Take that step. A short video is tracked in both directions at once."""
         if self._sweeps:
-            self._sweeps.reach(frames := self.next_frames(direction), np.arange(len(self.rows)))
+            self._sweeps.reach(frames := self._next_frames(direction), np.arange(len(self.queries)))
             self._next[direction] = frames.stop
         else:
-            self.tracks, self._next = self._tracker(self._places), {1: self._tracker.length, -1: -1}
+            self.tracks, self._next = self._tracker(self.queries), {1: self._tracker.length, -1: -1}
+
+
+def groups_of(tracker: QuickTracker, queries: np.ndarray, known: MutableMapping[bytes, Group]) -> list[Group]:
+    """The group of each query. Queries that are not ``known`` get new groups, which are added there."""
+    new = queries[[query.tobytes() not in known for query in queries]]
+    home = tracker.steps.at(new[:, 0], 1)
+    groups = [Group(tracker, new[home == number]) for number in np.unique(home)]
+    known.update({query.tobytes(): group for group in groups for query in group.queries})
+    return [known[query.tobytes()] for query in queries]
 
 
 class GrowingPoints:
-    """The tracks of some points with their corrections while they grow; the result is that of ``Clip.track``.
+    """The growing tracks of some points of one group, which have no visible corrections.
 
     Args:
-        tracker: of the video.
-        images: uint8 [T, H, W, 3].
-        queries: [N, 3] (t, x, y index).
-        corrections: of these points, in the same coordinates.
+        group: tracks them. It may be ahead, if they were tracked before with other labels "occluded".
+        columns: their numbers among the queries.
+        queries: [N, 3] (t, x, y index) of all points.
+        corrections: of all points.
+        convert: turns tracks into pixels of the original frames.
     """
 
     def __init__(
-        self, tracker: QuickTracker, images: np.ndarray, queries: np.ndarray, corrections: Corrections
+        self,
+        group: Group,
+        columns: np.ndarray,
+        queries: np.ndarray,
+        corrections: Corrections,
+        convert: Callable[[TracksWithError], TracksWithError],
     ) -> None:
-        self._images, self._queries = images, queries
-        self._given = given = Places(queries, corrections, len(images))
-        needed = np.flatnonzero(np.diff(given.spans))
-        home, self._groups = tracker.steps.at(given.places[needed, 0], 1), list[Group]()
-        for rows in (needed[home == number] for number in np.unique(home)):
-            span = range(given.spans[rows, 0].min(), given.spans[rows, 1].max())
-            self._groups.append(Group(tracker, rows, given.places[rows], span))
-        self._joined = range(0)  # frames in which corrected points are final
+        self._group, self._columns, self._convert = group, columns, convert
+        self._queries, self._marks = queries[columns], corrections_of(corrections, columns)
+        in_group = {query.tobytes(): k for k, query in enumerate(group.queries)}
+        self._in_group = np.array([in_group[query.tobytes()] for query in self._queries])
+        self._returned = range(0)
 
     def distance(self, look: int, within: range) -> int | None:
-        """How many frames the next step is away from the frame ``look``; None: all is done."""
-        if steps := self._steps(look, within):
-            return min(steps)[0]
-        return 0 if self._given.corrected and self._joined != self._common(within) else None
-
-    def windows_left(self, within: range) -> int:
-        """An estimate of how many steps must still be prepared, for the progress bar.
-
-        Groups that all span the whole video share their steps. Otherwise each group counts for itself.
-        """
-        left = [len({*group.steps_left(within, 1), *group.steps_left(within, -1)}) for group in self._groups]
-        return sum(left) if any(len(of.span) < len(self._images) for of in self._groups) else max(left, default=0)
+        """See :class:`Growing`."""
+        if self._returned != self._group.final:
+            return 0
+        return min(self._group.distances(look, within).values(), default=None)
 
     def extend(self, look: int, within: range) -> list[Piece]:
-        """Take the nearest step to the frame ``look`` that leads to the frames ``within``; return what is new."""
-        if not (steps := self._steps(look, within)):
-            return [self._corrected(within)]
-        _, nearest, direction = min(steps)
-        group = self._groups[nearest]
-        before, rows = group.final, group.rows
-        group.extend(direction)
-        after, own = group.final, (rows < len(self._queries)) & ~np.isin(rows, list(self._given.corrected))
+        """See :class:`Growing`."""
+        if self._returned == self._group.final:
+            distances = self._group.distances(look, within)
+            self._group.extend(min(distances, key=distances.__getitem__))
+        before, after, found, own = self._returned, self._group.final, self._group.tracks, self._in_group
+        if len(self._marks.column):
+            found, own = found.columns(own), np.arange(len(own))
+            occlude(found, self._queries, self._marks)
         new = [range(after.start, before.start), range(before.stop, after.stop)] if before else [after]
-        return [Piece(rows[own], of.start, cut(group.tracks, of, own)) for of in new if of and own.any()]
-
-    def _steps(self, look: int, within: range) -> list[tuple[int, int, int]]:
-        """What can be tracked next: its distance from the frame ``look``, the group's number and the direction."""
-        return [
-            (max(min(frames := group.next_frames(direction)) - look, look - max(frames), 0), number, direction)
-            for number, group in enumerate(self._groups)
-            for direction in (1, -1)
-            if group.steps_left(within, direction)
-        ]
-
-    def _common(self, within: range) -> range:
-        """The frames around ``within`` in which all tracks are final."""
-        start, stop = 0, len(self._images)
-        for group in self._groups:
-            beside = range(group.span.stop, stop) if group.span.stop <= within.start else range(group.span.start)
-            final = group.final if group.wanted(within) else beside
-            start = max(start, final.start if final.start > group.span.start else 0)
-            stop = min(stop, final.stop if final.stop < group.span.stop else stop)
-        return range(start, stop)
-
-    def _corrected(self, within: range) -> Piece:
-        """The corrected points, joined from the tracks of all their places."""
-        paths = {
-            row: cut(group.tracks, range(*self._given.spans[row]), [k])
-            for group in self._groups
-            for k, row in enumerate(group.rows.tolist())
-        }
-        found = joined(TracksWithError.empty(len(self._images), self._queries), self._given, paths, self._images)
-        self._joined, columns = self._common(within), np.array(list(self._given.corrected))
-        return Piece(columns, self._joined.start, cut(found, self._joined, columns))
+        self._returned = after
+        return [Piece(self._columns, of.start, self._convert(cut(found, of, own))) for of in new if of]

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from enum import IntEnum
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -25,8 +25,17 @@ class Rank(IntEnum):
 
     UNKNOWN = 0
     DRAFT = 1
-    BETTER = 2  # of the final tracker, but not yet final; only the viewer's saved work can have it
+    BETTER = 2  # of the final tracker, but it may still learn from further labels
     FINAL = 3
+
+
+class Piece(NamedTuple):
+    """New tracks of some points in successive frames."""
+
+    columns: np.ndarray  # int [n], which points
+    first: int  # frame
+    tracks: TracksWithError  # [F, n]
+    rank: Rank | np.ndarray = Rank.FINAL  # of all positions, or [F, n]
 
 
 class LiveTracks:
@@ -43,6 +52,7 @@ class LiveTracks:
         self.rows = TracksWithError(xy, np.zeros(shape, bool), np.zeros(shape, np.float32), error)
         self.rank, self._given, self._cuts = np.zeros(shape, np.uint8), given, cuts
         self.changes: list[range] = []  # the frames of each write that changed something
+        self.reopened = 0  # the number of changes before the last call of `reopen`
 
     def write(
         self, first: int, rows: TracksWithError, rank: Rank | np.ndarray, columns: np.ndarray | slice = np.s_[:]
@@ -54,12 +64,18 @@ class LiveTracks:
         for mine, theirs in zip(self.rows, rows, strict=True):
             mine[at] = np.where(new[..., None] if mine.ndim == 3 else new, theirs, mine[at])
         self.rank[at] = np.maximum(self.rank[at], ranks)
-        if isinstance(rank, Rank) and rank > Rank.DRAFT:
+        if ranks.max(initial=0) > Rank.DRAFT:
             pin(self.rows, self._given, frames)
         written = TracksWithError(*(of[frames.start : frames.stop] for of in self.rows))
         end_at_cuts(written, self._given, self._cuts, first)
         if new.any():
             self.changes.append(frames)
+
+    def reopen(self) -> None:
+        """Keep the final tracks only until they have been computed again."""
+        if (self.rank == Rank.FINAL).any():
+            self.rank, self.reopened = np.minimum(self.rank, np.uint8(Rank.BETTER)), len(self.changes)
+            self.changes.append(range(len(self.rank)))
 
     def set_cuts(self, cuts: Sequence[int]) -> None:
         """Apply cuts that were found while the points were tracked."""

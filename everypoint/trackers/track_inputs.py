@@ -37,6 +37,7 @@ class TrackInputs:
     cuts: tuple[int, ...] = ()  # the frames with which shots begin
     key_frames: KeyFrames | None = None  # of the semantic search; a motion model has its own
     model_alone: bool = False  # whether the model's tracks are not checked in the frames, which may be blank
+    appearance: Path | None = None  # the result of that stage, which may be missing or of other labels
     unfinished: Path | None = None  # a folder for the checkpoints of these very frames and options
 
     def of_frames(self, frames: np.ndarray, first: int) -> TrackInputs:

@@ -55,13 +55,13 @@ ORDERS = {
         "cli",
     ),
     "everypoint.trackers": (
-        "alignment bundled causal track_inputs",
+        "alignment bundled causal fusion next_label stretches track_inputs",
         "base chaining confidence exposure resized shots sweep trained",
         "revisit",
         "blocks chain corrections draft live redetection rigid selection",
-        "flight preview refill windows",
+        "appearance flight preview refill windows",
         "quick",
-        "dense growing",
+        "anchored dense growing",
         "clip",
     ),
     "everypoint.motion": (

@@ -29,11 +29,13 @@ from everypoint.data.video.decoding.pixels import resize_frame
 from everypoint.data.video.lazy import LazyFrames
 from everypoint.data.video.paths import natural_key
 from everypoint.errors import ArtifactError
+from everypoint.trackers.next_label import frames_to_label
 
 STEPS = 65535  # a position is a whole number of steps, from one frame size before the frame to one behind it
 TOTAL_MB = 200.0  # browsers still open such a page easily
 MOST_TRACKS = 800  # a usual grid, with the points that refill it
 SIDE = 640  # longest side of a frame in the page, in pixels
+PROPOSALS = 3  # frames to label
 BACKDROP = 215  # grey behind a cut-out
 QUALITY = 74  # of its JPEG
 
@@ -87,6 +89,16 @@ class Player:
     def true_depth(self) -> DepthPictures | None:
         """The pictures of the geometry's depth; false if none of it is known."""
         return self.scene and DepthPictures(self.scene.geometry)
+
+    @property
+    def to_label(self) -> dict[str, list[int]]:
+        """The source's frames in which a further label helps most, by preset. Empty if no point has been corrected."""
+        found = {
+            preset: tracks.source_frames[frames_to_label(tracks, PROPOSALS)].tolist()
+            for preset, tracks in self.tracks.items()
+            if tracks.error is not None and ((tracks.confidence == 1) & (tracks.error == 0)).sum(0).max(initial=0) > 1
+        }
+        return {preset: frames for preset, frames in found.items() if frames}
 
     @property
     def last(self) -> int:

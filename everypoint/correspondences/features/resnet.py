@@ -65,7 +65,6 @@ class Trunk(nn.Module):
             nn.ModuleList(_folded(state, block, layer, *sizes) for layer, sizes in layers.items())
             for block, layers in groups.items()
         )
-        replace_pointwise(self)
 
     def forward(self, x: Tensor) -> list[Tensor]:
         """The outputs of its stages for images [B, 3, H, W]: 64 channels at 1/4, 128 at 1/8, and 256 at 1/16."""
@@ -114,6 +113,7 @@ class ResNetFeatures(FeatureBackend):
 
     def _loaded(self) -> nn.Module:
         trunk = Trunk(load_tensors(self.weights), str(self.weights), deep=self.deep)
+        replace_pointwise(trunk)
         trunk.to(self._device, self._dtype, non_blocking=True)
         trunk.to(memory_format=torch.channels_last)  # type: ignore[call-overload]
         if self._device.type == "cpu" and self._dtype == torch.float32:

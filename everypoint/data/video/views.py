@@ -12,8 +12,12 @@ from everypoint.data.video.array import FrameArray
 
 
 class _View(FrameArray):
-    def __init__(self, count: int, size: tuple[int, int], read: Callable[[int], np.ndarray]) -> None:
-        self.shape, self._read = (count, *size, 3), read
+    def __init__(self, count: int, size: tuple[int, int], read: Callable[[int], np.ndarray], base: Any = None) -> None:
+        self.shape, self._read, self._base = (count, *size, 3), read, base
+
+    def cache_at_least(self, count: int) -> None:
+        if isinstance(self._base, FrameArray):
+            self._base.cache_at_least(count)
 
     def get(self, t: int) -> np.ndarray:
         return self._read(t)
@@ -28,7 +32,7 @@ def window(frames: Any, chosen: range) -> Any:
 
 def picked(frames: Any, numbers: Sequence[int]) -> Any:
     """``frames[numbers]`` of uint8 [T, H, W, 3], without a copy."""
-    return _View(len(numbers), frames.shape[1:3], lambda t: frames[numbers[t]])
+    return _View(len(numbers), frames.shape[1:3], lambda t: frames[numbers[t]], frames)
 
 
 def filtered(frames: Any, change: Callable[[np.ndarray], np.ndarray]) -> Any:

@@ -14,7 +14,9 @@ from everypoint.errors import InputError
 from everypoint.interfaces.viewer.document.items import Change, Item, points_data
 from everypoint.interfaces.viewer.document.paint_folder import layer_of
 from everypoint.interfaces.viewer.opened import Opened
+from everypoint.interfaces.viewer.sent import SentStudy
 from everypoint.interfaces.viewer.take_away import cut_out, painted
+from everypoint.interfaces.viewer.tools.study import uncertain_data
 
 
 class Asked(NamedTuple):
@@ -68,6 +70,11 @@ def exchange(asked: Asked) -> Any:
     state = document.state(sent.since) | {"saved": saved, "unseen": video.work.points.unseen}
     state |= {"cuts": video.tracks.cuts}
     return state | {"objects": video.objects.state(), "paint": video.paint.state(), "tasks": video.tasks.state()}
+
+
+def uncertain(asked: Asked) -> Any:
+    """The frames in which a label helps most."""
+    return uncertain_data(asked.video, SentStudy.model_validate_json(asked.body))
 
 
 def stop(asked: Asked) -> None:
@@ -157,6 +164,7 @@ def export_paint(asked: Asked, *, images: bool = False) -> tuple[str, BinaryIO]:
 ROUTES: list[tuple[str, str, Callable[[Asked], Any]]] = [  # bytes are a PNG, a tuple is a download, all else is JSON
     ("GET", "/opening", opening),
     ("POST", "/document", exchange),
+    ("POST", "/uncertain", uncertain),
     ("POST", "/tasks/{number:int}/stop", stop),
     ("POST", "/objects/look/{t:int}", look),
     ("POST", "/objects/follow", follow_objects),

@@ -115,9 +115,8 @@ class Kept:
             is_same_tracker = str(data["made"]) == self._tracker_cache_key()
             if not is_same_tracker or data["rank"].shape[0] != board.frames:
                 return
-            unknown = np.nan * data["confidence"]  # earlier releases kept no errors
-            rows = TracksWithError(data["xy"], data["visible"], data["confidence"], data.get("error", unknown))
-            board.write(data["keys"].tolist(), 0, rows, data["rank"])
+            rows = TracksWithError(data["xy"], data["visible"], data["confidence"], data["error"])
+            board.write_exact(data["keys"].tolist(), 0, rows, data["rank"], data["anchored"].tolist())
         except (ArtifactError, KeyError) as error:
             logger.warning("%s", error)
 
@@ -128,6 +127,7 @@ class Kept:
                 return
             arrays = fields_of(concatenate_tracks(one.rows for one in found.values()))
             arrays |= {"rank": np.hstack([one.rank for one in found.values()]), "keys": np.array(list(found))}
+            arrays["anchored"] = np.array(board.anchored or [], np.str_)
         made = np.array(self._tracker_cache_key())
         self.write(lambda: atomic.save_npz(self._tracks_file(objects_key), compressed=False, **arrays, made=made))
 

@@ -210,6 +210,7 @@ class Opened:
             self.frames,
             scan=self._scan,
             config=lambda: self.config,
+            points=self._points,
             kept=self.kept,
             objects=self.objects,
             start=self._start,
@@ -242,6 +243,8 @@ class Opened:
         """Save the document, and return the names of the files that were written."""
         names = self.work.document.save()
         if names:
-            points = list(map(point_of, self.work.document.of_kind("point").values()))
-            self.kept.write(lambda: self.tracks.keep_saved(points))
+            self.kept.write(lambda: self.tracks.keep_saved(self._points()))
         return names
+
+    def _points(self) -> list[Marked]:
+        return list(map(point_of, self.work.document.of_kind("point").values()))

@@ -39,14 +39,14 @@ from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.geometry import geometry_for, reconstructed, settled
 from everypoint.pipeline.clip.horizons import track_ahead
 from everypoint.pipeline.clip.objects import checked_objects, segmented, segmented_masks
-from everypoint.pipeline.clip.parts import Answer, WholeAnswer, WindowedAnswer
+from everypoint.pipeline.clip.parts import WholeAnswer
 from everypoint.pipeline.clip.queries import Request
 from everypoint.pipeline.jobs import costs, devices
 from everypoint.pipeline.jobs.device import torch_device
 from everypoint.results import Dense, Geometry, Tracks
 from everypoint.trackers.clip import ClipTracker
 from everypoint.trackers.corrections import with_queries
-from everypoint.trackers.growing import GrowingPoints
+from everypoint.trackers.growing import Growing
 from everypoint.trackers.preview import LiveTracks, Rank, fields_of, rated_of
 from everypoint.trackers.quick.preparation import Preparation
 from everypoint.trackers.quick.steps import Steps
@@ -61,6 +61,7 @@ if TYPE_CHECKING:
     from everypoint.data.video.masks import Picture
     from everypoint.pipeline.clip.models import Saved
 
+PEAKS = "appearance/{}/peaks.npz"  # of a preset, in the results of a video
 DRAFT = "draft"  # the preset that answers at once
 
 logger = logging.getLogger(__name__)
@@ -93,7 +94,7 @@ class Clip:
     threads: int = _delegated("threads")
     preparation: Preparation = _delegated("preparation")
     grows: bool = _delegated("grows")
-    grow: Callable[..., GrowingPoints] = _delegated("grow")
+    grow: Callable[..., Growing] = _delegated("grow")
     within: Callable[..., TracksWithError] = _delegated("within")
     in_original: Callable[..., TracksWithError] = _delegated("in_original")
     to_original: Callable[..., np.ndarray] = _delegated("to_original")
@@ -173,12 +174,13 @@ class Clip:
         model: Any = None,
         flow: Sequence[str] = (),
         features: str | None = None,
+        appearance: str | None = None,
         **more: Any,
     ) -> Self:
         """A video with a preset, by default with the options in force.
 
-        ``model``, ``flow`` and ``features`` are the paths of what the preset's stages have stored. The model
-        may also be loaded already. ``more`` are arguments of the constructor.
+        ``model``, ``flow``, ``features`` and ``appearance`` are the paths of what the preset's stages have stored. The
+        model may also be loaded already. ``more`` are arguments of the constructor.
         """
         from everypoint.correspondences.features.stored import load_features
 
@@ -187,6 +189,7 @@ class Clip:
             flows=FlowStore(list(map(Path, flow))) if flow else None,
             features=load_features(features) if features else None,
             model=Path(model) if isinstance(model, str) else model,
+            appearance=Path(appearance) if appearance else footage.results and footage.results / PEAKS.format(name),
         )
         preset = preset or preset_of(footage.config, name)
         return cls(footage.frames, footage.meta, preset, name, stored=stored, footage=footage, **more)
@@ -287,14 +290,14 @@ class Clip:
         if request.horizon:
             if geometry is not None:
                 raise InputError("tracks with a horizon cannot use geometry", cure="leave one of them out")
-            ahead = track_ahead(self.tracker, self.footage, request, has_model=self.model is not None)
+            ahead = track_ahead(self.tracker, self.footage, request)
             return self._finished(objects.label(ahead) if objects else ahead, request, None)
         return self._finished(self._tracked(request, objects, geometry), request, objects)
 
-    def answer_in_parts(self, request: Request, objects: Objects | None, geometry: StoredGeometry | None) -> Answer:
+    def answer_in_parts(self, request: Request, objects: Objects | None, geometry: StoredGeometry | None) -> Growing:
         """The same tracks as they become final. The caller constrains them to its objects, which it may still edit."""
         if self.grows and geometry is None:
-            return WindowedAnswer(self.tracker_with(objects), request)
+            return self.tracker_with(objects).grow(request.queries, request.corrections)
         return WholeAnswer(lambda: self._tracked(request, objects, geometry))
 
     def _tracked(
@@ -450,7 +453,7 @@ class Clip:
             yield replace(self.answer(request, objects, geometry), final=np.ones(len(self.frames), bool))
 
     def grown(
-        self, draft: stored_tracks.Tracks, growing: GrowingPoints, corrections: Corrections
+        self, draft: stored_tracks.Tracks, growing: Growing, corrections: Corrections
     ) -> Iterator[tuple[stored_tracks.Tracks, np.ndarray]]:
         """Yield the tracks after each step, with the frames, bool [T], in which all are final.
 
@@ -461,8 +464,8 @@ class Clip:
         live.write(0, rated_of(draft), Rank.DRAFT)
         while growing.distance(look, frames) is not None:
             with default_modes():
-                for columns, first, tracks in growing.extend(look, frames):
-                    live.write(first, self.in_original(tracks), Rank.FINAL, columns)
+                for columns, first, tracks, rank in growing.extend(look, frames):
+                    live.write(first, tracks, rank, columns)
             yield replace(draft, **fields_of(live.rows), meta=self.tracker.made), live.final
 
     @default_modes()

@@ -18,7 +18,6 @@ from everypoint.base.artifacts.points import NO_CORRECTIONS
 from everypoint.base.artifacts.stored_tracks import Tracks
 from everypoint.base.track_arrays import TracksWithError
 from everypoint.config.trackers import WalkPreset
-from everypoint.data.video.originals import originals_of
 from everypoint.geometry import queries_to_index, scale_index
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.queries import Request
@@ -29,7 +28,6 @@ from everypoint.trackers.quick.step_tracker import StepTracker, in_one_step
 from everypoint.trackers.quick.video import KeyVideo
 from everypoint.trackers.redetection.semantic.search import without_search
 from everypoint.trackers.shots import end_at_cuts
-from everypoint.trackers.track_inputs import TrackInputs
 
 BLOCK_FRAMES = 32  # whose queries share flows and features
 GROUP_FRAMES = 4  # whose queries are tracked in one call
@@ -41,14 +39,14 @@ FollowWithin = Callable[[np.ndarray, range], TracksWithError]  # queries and fra
 
 
 @without_search()
-def track_ahead(tracker: ClipTracker, footage: Footage, request: Request, *, has_model: bool) -> Tracks:
+def track_ahead(tracker: ClipTracker, footage: Footage, request: Request) -> Tracks:
     """The tracks of a request with a horizon; see :mod:`everypoint.base.artifacts.horizons`."""
     meta, queries, horizon = footage.meta, request.queries, request.horizon
     shape = horizon, len(queries)
     out = TracksWithError(np.zeros((*shape, 2), np.float32), np.zeros(shape, bool), *np.zeros((2, *shape), np.float32))
     for columns in _groups(queries, np.arange(len(queries)), BLOCK_FRAMES):
         frames = _span(queries[columns], horizon, range(meta.frames))
-        follow = _follower(tracker, footage, frames, has_model)
+        follow = _follower(tracker, footage, frames)
         remaining = _continue_first_grid(out, queries, columns, follow, frames, footage)
         for group in _groups(queries, remaining, GROUP_FRAMES):
             span = _span(queries[group], horizon, frames)
@@ -122,12 +120,12 @@ def _is_unchanged(footage: Footage, earlier: int, queries: np.ndarray) -> np.nda
     return change[y.clip(0, meta.height - 1), x.clip(0, meta.width - 1)].max(axis=-1) <= MAX_CHANGE_LEVELS
 
 
-def _follower(tracker: ClipTracker, footage: Footage, block: range, has_model: bool) -> FollowWithin:
+def _follower(tracker: ClipTracker, footage: Footage, block: range) -> FollowWithin:
     """The function that tracks within parts of a block. Models and stored flows belong to the whole video."""
     meta, preset, first = footage.meta, tracker.preset, 0
     size = preset.tracked_size(meta.size)
-    if not has_model and not preset.stored_flows:
-        tracker, first = _excerpt(tracker, footage, block), block.start
+    if tracker.has_excerpts:
+        tracker, first = tracker.excerpt(block, keep=1), block.start
 
     def follow(queries: np.ndarray, frames: range) -> TracksWithError:
         shifted, own = queries - np.array([first, 0, 0], np.float32), range(frames.start - first, frames.stop - first)
@@ -141,18 +139,6 @@ def _follower(tracker: ClipTracker, footage: Footage, block: range, has_model: b
         return found
 
     return follow
-
-
-def _excerpt(tracker: ClipTracker, footage: Footage, frames: range) -> ClipTracker:
-    """The tracker of some successive frames, which it counts from 0."""
-    originals = None if footage.resized else originals_of(footage.source, footage.meta)
-    images = footage.frames[frames.start : frames.stop]
-    inputs = TrackInputs(images, originals=originals).of_frames(images, frames.start)
-    cuts = [cut - frames.start for cut in footage.meta.cuts if cut in frames[1:]]
-    meta = replace(footage.meta, frames=len(frames), cuts=cuts)
-    return ClipTracker(
-        inputs, meta, tracker.preset, tracker.name, device=tracker.device, threads=tracker.threads, keep=1
-    )
 
 
 def _on_prepared(tracker: ClipTracker, queries: np.ndarray, frames: range) -> TracksWithError:

@@ -40,6 +40,7 @@ LOWER = {
     "matches": f"matches.budget_mb, matches.per_pair, {_SHORTER}",
     "source_tracks": f"sparse.cotracker.points_at_once, sparse.alltracker.memory_gib, {_SHORTER}",
     "filter": _SHORTER,
+    "appearance": _SHORTER,
     "networks": _SHORTER,
     "long_tracks": f"long_tracks.per_frame, {_SHORTER}",
     "window": "windows.frames or frames.max_side",

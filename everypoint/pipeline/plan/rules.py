@@ -56,6 +56,14 @@ class PlannedVideo(Video):
 
         return count_points(self._videos, self.name)
 
+    @functools.cached_property
+    def may_have_enough_labels(self) -> bool:
+        if self.entry is None or self.entry.queries is None:
+            return False
+        from everypoint.pipeline.plan.resources.points import may_have_enough_labels
+
+        return may_have_enough_labels(self.entry.queries)
+
     def query_rounds(self) -> list[np.ndarray]:
         from everypoint.pipeline.plan.resources.points import query_rounds
 

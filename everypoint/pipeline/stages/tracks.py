@@ -21,7 +21,7 @@ from everypoint.pipeline.jobs.device import prepare
 from everypoint.pipeline.stages.framework.declaration import ENTRY, JOB_OPTIONS, SEED, Frames, Stage, Step
 from everypoint.pipeline.stages.framework.video import job_footage
 
-VERSION = 38
+VERSION = 39
 
 
 def run(
@@ -43,6 +43,7 @@ def run(
     original: Entry | None = None,
     objects: str | None = None,
     geometry: str | None = None,
+    appearance: str | None = None,
     footage: Footage | None = None,
     digest: str = "",
 ) -> None:
@@ -57,7 +58,7 @@ def run(
     )
     video = footage.meta
     unfinished = Path(output).with_name(f"{UNFINISHED}{digest}")
-    stored: dict[str, Any] = {"model": model, "flow": flow, "features": features}
+    stored: dict[str, Any] = {"model": model, "flow": flow, "features": features, "appearance": appearance}
     clip = Clip.of(footage, preset, chosen, **stored, reuse=False, threads=threads, unfinished=unfinished)
     request = load_request(queries)
     result = clip.answer(request, objects_in(objects, video), load_geometry(geometry) if geometry else None)
@@ -110,7 +111,7 @@ STAGE = Stage(
     __name__,
     per="preset",
     frames=frames_of_tracker,
-    inputs=TRACKER_INPUTS | {"geometry": "geometry", "queries": "queries"},
+    inputs=TRACKER_INPUTS | {"geometry": "geometry", "appearance": "appearance", "queries": "queries"},
     outputs={"tracks": "tracks.npz", "table": "tracks.csv"},
     kept=("tracks.npz",),
     relabel=relabel,

@@ -210,7 +210,7 @@ def test_some_frames_of_a_track_are_those_of_the_whole_one():
 @pytest.mark.slow
 def test_many_corrections_of_a_clip_are_tracked_only_near_their_frames(monkeypatch):
     positions, within = [], Chain.within
-    monkeypatch.setattr("everypoint.trackers.corrections.SHORT", 16)
+    monkeypatch.setattr("everypoint.trackers.stretches.SHORT_FRAMES", 16)
 
     def counted(chain, queries, frames):
         positions.append(len(queries) * len(frames))

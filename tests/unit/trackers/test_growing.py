@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 
+import weakref
+
 import numpy as np
 import pytest
 
 from everypoint.base.artifacts.points import NO_CORRECTIONS, Corrections
 from everypoint.base.host.background import ReadAhead
 from everypoint.base.track_arrays import TracksWithError
-from everypoint.trackers.corrections import correct
-from everypoint.trackers.growing import GrowingPoints
+from everypoint.trackers.growing import GrowingPoints, NearestFirst, groups_of
 from everypoint.trackers.quick.tracker import QuickTracker
 from everypoint.trackers.quick.video import AllFrames
 from everypoint.trackers.track_inputs import TrackInputs
@@ -43,7 +44,14 @@ def tracker_of(open_step) -> QuickTracker:
     return QuickTracker(preparation, keep=8)
 
 
-def grown(growing: GrowingPoints, looks, within: range = WHOLE) -> tuple[TracksWithError, np.ndarray]:
+def points(tracker, queries, corrections=NO_CORRECTIONS, known=None) -> NearestFirst:
+    """The growing tracks of all queries."""
+    groups = groups_of(tracker, queries, {} if known is None else known)
+    own = {group: np.flatnonzero([of is group for of in groups]) for group in groups}
+    return NearestFirst([GrowingPoints(*item, queries, corrections, lambda found: found) for item in own.items()])
+
+
+def grown(growing: NearestFirst, looks, within: range = WHOLE) -> tuple[TracksWithError, np.ndarray]:
     """All pieces put together, and which frames are final. No piece may change what is final."""
     out, final = None, None
     for look in looks:
@@ -70,7 +78,7 @@ def test_the_order_of_parts_changes_nothing(seed):
     rng = np.random.default_rng(seed)
     queries = some_queries(rng.integers(0, FRAMES, 4))
     tracker = tracker_of(open_exact(range(18, 22)))
-    found, final = grown(GrowingPoints(tracker, numbered(), queries, NO_CORRECTIONS), rng.integers(0, FRAMES, 100))
+    found, final = grown(points(tracker, queries), rng.integers(0, FRAMES, 100))
     assert final.all()
     for mine, theirs in zip(found, tracker(queries), strict=True):
         np.testing.assert_allclose(mine, theirs, atol=1e-4)
@@ -80,7 +88,7 @@ def test_the_order_of_parts_changes_nothing(seed):
 def test_queries_in_the_first_and_the_last_frame_become_final(monkeypatch, frames):
     shorten_steps(monkeypatch, frames, lag=6)
     queries = some_queries([0, 0, FRAMES - 1, FRAMES - 1])
-    found, final = grown(GrowingPoints(tracker_of(open_exact()), numbered(), queries, NO_CORRECTIONS), [0] * 100)
+    found, final = grown(points(tracker_of(open_exact()), queries), [0] * 100)
     assert final.all()
     np.testing.assert_allclose(found.tracks, truth(queries).tracks, atol=1e-4)
 
@@ -88,7 +96,7 @@ def test_queries_in_the_first_and_the_last_frame_become_final(monkeypatch, frame
 def test_parts_beyond_the_out_point_are_not_tracked():
     opened: list[range] = []
     tracker = tracker_of(open_exact(opened=opened))
-    growing = GrowingPoints(tracker, numbered(), some_queries([0, 1, 2, 3]), NO_CORRECTIONS)
+    growing = points(tracker, some_queries([0, 1, 2, 3]))
     _, final = grown(growing, [0] * 100, range(12))
     assert final[:12].all()
     assert max(part.stop for part in opened) < FRAMES
@@ -97,34 +105,19 @@ def test_parts_beyond_the_out_point_are_not_tracked():
 
 
 def test_the_part_on_screen_comes_first():
-    growing = GrowingPoints(tracker_of(open_exact()), numbered(), some_queries([25] * 4), NO_CORRECTIONS)
+    growing = points(tracker_of(open_exact()), some_queries([25] * 4))
     after, before = growing.extend(49, WHOLE), growing.extend(0, WHOLE)
     assert before[0].first < 25 == after[0].first
 
 
-@pytest.mark.slow
-def test_corrected_points_are_joined_when_all_their_places_are_tracked():
-    queries = some_queries([2, 20, 30, 48])
-    places = some_queries([45, 5])
-    corrections = Corrections(np.array([1, 1]), places, np.array([True, True]))
-    tracker = tracker_of(open_exact())
-    found, final = grown(GrowingPoints(tracker, numbered(), queries, corrections), [25] * 100)
-    expected = correct(queries, corrections, tracker, numbered())
+def test_hiding_a_point_tracks_nothing_again():
+    tracker, queries, known = tracker_of(open_exact()), some_queries([2, 20, 30, 48]), weakref.WeakValueDictionary()
+    before, _ = grown(first := points(tracker, queries, known=known), [0] * 100)
+    tracker.start = None  # which would fail
+    mark = Corrections(np.array([1]), np.float32([[40, np.nan, np.nan]]), np.array([False]))
+    after, final = grown(points(tracker, queries, mark, known), [0] * 100)
     assert final.all()
-    np.testing.assert_allclose(found.tracks, expected.tracks, atol=1e-4)
-    np.testing.assert_array_equal(found.visible, expected.visible)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("within", [WHOLE, range(20, 30)])
-def test_many_labels_are_tracked_only_to_their_neighbours(within):
-    queries, places = some_queries([2, 20, 30, 48]), some_queries([*range(1, FRAMES, 6), 8, 9])
-    corrections = Corrections(np.ones(len(places), int), places, np.ones(len(places), bool))
-    tracker = tracker_of(open_exact())
-    found, final = grown(GrowingPoints(tracker, numbered(), queries, corrections), [25] * 100, within)
-    expected = correct(queries, corrections, tracker, numbered())
-    assert final[within].all()
-    np.testing.assert_allclose(found.tracks[within], expected.tracks[within], atol=1e-4)
-    last = some_queries([FRAMES - 1])
-    np.testing.assert_array_equal(tracker(last, range(40, FRAMES)).tracks[40:], tracker(last).tracks[40:])
-    assert not tracker(last, range(40, FRAMES)).visible[0]
+    np.testing.assert_array_equal(after.tracks, before.tracks)
+    assert np.argwhere(after.visible != before.visible).tolist() == [[t, 1] for t in range(40, FRAMES)]
+    del first
+    assert not known

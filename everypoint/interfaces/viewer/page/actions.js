@@ -1,6 +1,5 @@
 // What people can do: with the pointer, the buttons and the keys.
 
-import { following, stretches } from "./doubt.js";
 import { Exports, query } from "./exports.js";
 import { Frames, placeOf } from "./player.js";
 import { templatesOf } from "./points.js";
@@ -143,22 +142,22 @@ export class Actions {
     if (found && xy) this.correct(found, this.place(...xy));
   }
 
-  // Go to where a correction helps most, among the user's points and the chosen tracks.
-  doubt = () => {
+  // Go to where a label helps the most points, among the user's points and the chosen tracks. From there, go to the next best frame.
+  doubt = async () => {
     const { app } = this;
-    const tracks = [...new Set([...app.own.ids, ...app.marked])].map(app.find).filter(Boolean);
-    const all = tracks.flatMap((found) => stretches(found, app.placed(found), app.first, app.last));
-    const next = following(all, ({ id, t }) => t === app.t && app.marked.has(id));
-    if (!next) {
+    const sent = app.study.sent([...app.marked]);
+    const proposed = sent.points.length ? await (await post(app.address("/uncertain"), sent)).json() : [];
+    const next = proposed[(proposed.findIndex(({ t }) => t === app.t) + 1) % proposed.length];
+    const found = next && app.find(app.points.find(next.name)?.id ?? next.name);
+    if (!found) {
       app.say("No frame has low confidence.");
       return;
     }
-    const { tracks: of, n } = app.find(next.id);
-    const [x, y] = placeOf(of, n, next.t);
+    const [x, y] = placeOf(found.tracks, found.n, next.t);
     app.camera.move(x - app.camera.x, y - app.camera.y);
     app.play(false);
     app.show(next.t);
-    this.choose(next.id, false, app.preset);
+    this.choose(found.id, false, app.preset);
   };
 
   remove = () => {

@@ -14,6 +14,9 @@ from everypoint.errors import InputError
 from everypoint.interfaces.viewer.document.items import SentPoint
 from everypoint.interfaces.viewer.opened import Opened
 from everypoint.interfaces.viewer.sent import SentStudy
+from everypoint.trackers.next_label import frames_to_label, uncertainty
+
+PROPOSALS = 10  # through which the page cycles
 
 
 def shown_tracks(video: Opened, points: Sequence[SentPoint], final_in: range | None = None) -> Tracks:
@@ -39,6 +42,14 @@ def shown_tracks(video: Opened, points: Sequence[SentPoint], final_in: range | N
     joined = dict.fromkeys(optional) | joined
     tracks = chosen(dataclasses.replace(parts[0], **joined), [point.id for point in points])
     return tracks.with_roles({point.id: point.marked().role for point in points if point.places})
+
+
+def uncertain_data(video: Opened, sent: SentStudy) -> list[dict[str, Any]]:
+    """The frames ``t`` between the in and out points that need a label most, each with its least certain point."""
+    frames = sent.frames(video.meta.frames)
+    tracks = shown_tracks(video, sent.points).between(frames[0], frames[-1])
+    worst = tracks.query_ids[uncertainty(tracks).argmax(1)]
+    return [{"t": frames[t], "name": str(worst[t])} for t in frames_to_label(tracks, PROPOSALS)]
 
 
 def study_data(video: Opened, sent: SentStudy) -> dict[str, Any]:

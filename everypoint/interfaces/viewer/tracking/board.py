@@ -45,13 +45,18 @@ def runs(known: np.ndarray) -> list[tuple[int, int]]:
 
 
 def key_of(places: Sequence[Place]) -> str:
-    """The cache key of a track: its query and corrections as JSON, without the point's name."""
-    return json.dumps([[place.t, place.x, place.y, place.visible] for place in places])
+    """The cache key of a track: its query and corrections as JSON, as exact as files hold them."""
+    return json.dumps([[t, float(np.float32(x)), float(np.float32(y)), visible] for t, x, y, visible in places])
 
 
 def places_of(key: str) -> list[Place]:
     """The reverse of :func:`key_of`."""
     return [Place(*values) for values in json.loads(key)]
+
+
+def is_anchored(key: str) -> bool:
+    """Whether a point has a visible correction; see :mod:`everypoint.trackers.anchored`."""
+    return key.count("true") > 1
 
 
 def given_by(key: str) -> Corrections:
@@ -70,6 +75,7 @@ class Board:
     def __init__(self, frames: int) -> None:
         self.frames = frames
         self.changed = threading.Condition()
+        self.anchored: list[str] | None = None  # the keys of the anchored points that are tracked together
         self._cuts: Sequence[int] = []
         self._found: dict[str, LiveTracks] = {}  # in the order of their last use
 
@@ -89,6 +95,24 @@ class Board:
                 for found in self._found.values():
                     found.set_cuts(cuts)
                 self.changed.notify_all()
+
+    def set_anchored(self, keys: list[str]) -> None:
+        """Name the anchored points. They depend on each other, so any change reopens all their tracks."""
+        with self.changed:
+            if keys != self.anchored:
+                self.anchored = keys
+                for key in filter(is_anchored, self._found):
+                    self._found[key].reopen()
+                self.changed.notify_all()
+
+    def write_exact(
+        self, keys: Sequence[str], first: int, tracks: TracksWithError, rank: np.ndarray, anchored: list[str]
+    ) -> None:
+        """The same as :meth:`write` for tracks that were made with these ``anchored`` points, which may be outdated."""
+        with self.changed:
+            self.anchored = anchored if self.anchored is None else self.anchored
+            limits = [Rank.BETTER if anchored != self.anchored and is_anchored(key) else Rank.FINAL for key in keys]
+            self.write(keys, first, tracks, np.minimum(rank, np.array(limits, np.uint8)))
 
     def final(self) -> dict[str, LiveTracks]:
         """The tracks that are final in some frames, by key. Hold ``changed``."""

@@ -17,12 +17,13 @@ from everypoint.data.points.queries_csv import Place
 from everypoint.data.video.frame_cache import FrameCache
 from everypoint.errors import EverypointError
 from everypoint.interfaces.viewer.tracking.board import Board, key_of, runs
-from everypoint.trackers.corrections import blended, hidden_from, pin, spans_of
+from everypoint.trackers.corrections import hidden_from, pin
 from everypoint.trackers.draft import Arrived, Draft
 from everypoint.trackers.preview import Rank
 
 SLICE = 0.01  # s for which one group of points is followed before others get their turn
 SOON = 0.05  # s between two polls for decoded frames
+AGREE_PX = 4.0  # between paths that mean the same point
 REACH = 1000  # frames around the one on screen to which points are followed
 CALM = 0.25  # s after a click in which distant frames are not decoded: that takes two cores
 
@@ -46,8 +47,11 @@ class Corrected:
         shown = sorted((place for place in places if place.visible), key=lambda place: place.t)
         self.shown = np.array([place[:3] for place in shown]).reshape(-1, 3)
         self.marks = np.array([place[:3] for place in places if not place.visible]).reshape(-1, 3)
-        spans = (range(*span) for span in spans_of(self.shown[:, 0].astype(int), frames).tolist())
-        self.followed = {key_of([place]): (place, span) for place, span in zip(shown, spans, strict=True) if span}
+        self.followed: dict[str, tuple[Place, range]] = {}
+        ends = [-1, *(place.t for place in shown), frames]
+        for before, place, after in zip(ends, shown, ends[2:], strict=False):
+            if after - before > 2:
+                self.followed[key_of([place])] = place, range(max(before, 0), min(after + 1, frames))
 
 
 class Drafts:
@@ -225,7 +229,7 @@ class Drafts:
             if len(point.marks):
                 hidden = hidden_from(np.hstack([one.rows.visible for one in found]), places, point.marks)
                 paths.visible[hidden[at]] = False
-            # The nearest path is chosen: the search of the final tracks needs images, and frames that are yet to come.
+            # The nearest path is chosen: the search of the final tracks needs frames that are yet to come.
             away = np.where(ranks > Rank.UNKNOWN, np.abs(np.array(frames)[:, None] - places[:, 0]), 1e30)
             known = ranks.max(1) > Rank.UNKNOWN
             rows = blended(paths._replace(tracks=np.nan_to_num(paths.tracks)), away.argmin(1), away)
@@ -236,3 +240,17 @@ class Drafts:
         pin(rows, given, range(len(frames)))
         for first, last in runs(known):
             self._board.write([point.key], frames.start + first, cut(rows, range(first, last), [0]), Rank.DRAFT)
+
+
+def blended(paths: TracksWithError, chosen: np.ndarray, away: np.ndarray) -> TracksWithError:
+    """One track [T, 1]: the ``chosen`` [T] of paths [T, K], averaged with those that agree with it.
+
+    Each counts less the more frames ``away`` [T, K] its place is, so a track fades from one place's path to the next.
+    """
+    own = TracksWithError(*(of[np.arange(len(chosen)), chosen, None] for of in paths))
+    agree = (np.linalg.norm(paths.tracks - own.tracks, axis=-1) < AGREE_PX) & (paths.visible == own.visible)
+    weight = agree / np.maximum(away, 1e-6)
+    weight /= weight.sum(1, keepdims=True)
+    sums = weight[..., None] * paths.tracks, weight * paths.confidence, np.where(agree, weight * paths.error, 0)
+    xy, confidence, error = (of.sum(1, keepdims=True) for of in sums)
+    return TracksWithError(xy, own.visible, confidence, error)

@@ -6,7 +6,7 @@ import math
 import threading
 import time
 from collections.abc import Callable, Hashable, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import CancelledError, ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -18,9 +18,8 @@ from everypoint.data.points.queries_csv import Place
 from everypoint.errors import EverypointError, InputError, ResourceError
 from everypoint.interfaces.viewer.kept import REST, Kept
 from everypoint.interfaces.viewer.tasks import CHECK_SECONDS, report, wait_for
-from everypoint.interfaces.viewer.tracking.board import Board, Piece, changed_since, key_of
+from everypoint.interfaces.viewer.tracking.board import Board, Piece, changed_since, is_anchored, key_of
 from everypoint.interfaces.viewer.tracking.drafts import Drafts
-from everypoint.trackers.preview import Rank
 
 INTEREST = 15.0  # s for which the exact tracker works on points after the page has last asked for them
 PAGE = "page"  # the client whose requests all tabs share
@@ -48,6 +47,7 @@ class Demand(NamedTuple):
 
     keys: list[str]
     within: range
+    anchored: list[str]  # the keys of all anchored points, whether it needs them or not
 
 
 Start = Callable[[dict[str, Any]], Worker]
@@ -101,18 +101,19 @@ class Followed:
             self.board.changed.notify_all()
         self._kept.keep_tracks(self.board, self.objects_key)
 
-    def news(self, asked: Sequence[Asked], look: int, within: range, wait: float) -> list[News]:
+    def news(self, asked: Sequence[Asked], look: int, within: range, wait: float, anchored: list[str]) -> list[News]:
         """Long poll: return the updates of these points as soon as there are any, or after ``wait`` seconds."""
         self._look = look
         self._drafts.look(look)
-        keys = self._demand(PAGE, [point.places for point in asked], within, INTEREST)
+        keys = self._demand(PAGE, [point.places for point in asked], within, anchored, INTEREST)
         until = time.monotonic() + wait
         with self.board.changed:
             self._turn = turn = self._turn + 1
             self.board.changed.notify_all()  # whoever asked before does not wait any longer
             while True:
                 found = [self.board.found(key) for key in keys]
-                since = [n if n <= len(of.changes) else 0 for of, (_, n) in zip(found, asked, strict=True)]
+                pairs = zip(found, asked, strict=True)
+                since = [n if of.reopened < n <= len(of.changes) else 0 for of, (_, n) in pairs]
                 final = [bool(of.final[within.start : within.stop].all()) for of in found]
                 new = any(len(of.changes) > n for of, n in zip(found, since, strict=True))
                 ended = new or all(final) or turn != self._turn or self.error != self._told_error or self._closed
@@ -128,11 +129,11 @@ class Followed:
             with self.board.changed:
                 self.board.changed.wait(CHECK_SECONDS)
 
-    def wait_until_final(self, points: Sequence[Sequence[Place]], within: range) -> None:
+    def wait_until_final(self, points: Sequence[Sequence[Place]], within: range, anchored: list[str]) -> None:
         """Wait until these points are final in some frames. Raises :class:`InputError` if the tracker fails."""
         client = threading.get_ident()
         self.error = ""  # what has failed is tried again
-        keys = self._demand(client, points, within, math.inf)
+        keys = self._demand(client, points, within, anchored, math.inf)
         try:
             while (share := self._final_share(keys, within)) < 1:
                 if self.error or self._closed:
@@ -142,6 +143,7 @@ class Followed:
                 self._stepped.clear()
         finally:
             del self._demands[client]
+            self._set_anchored()
 
     def dense(self, frame: int, files: Sequence[Path]) -> Path:
         """Track every pixel of a frame into the first of these files that can be written, and return its path."""
@@ -160,29 +162,44 @@ class Followed:
             stopped.set()
         return Path(written.result())
 
-    def _demand(self, client: Hashable, points: Sequence[Sequence[Place]], within: range, seconds: float) -> list[str]:
+    def _demand(
+        self, client: Hashable, points: Sequence[Sequence[Place]], within: range, anchored: list[str], seconds: float
+    ) -> list[str]:
         """Have points tracked for some time, instead of the client's earlier ones, and return their keys."""
         self._drafts.ask(points)
-        demand = Demand([key_of(places) for places in points], within)
+        demand = Demand([key_of(places) for places in points], within, anchored)
         if client == PAGE and demand != self._demands.get(PAGE, [None])[0]:
             self.error = ""  # after an edit, what has failed is tried again
         self._demands[client] = demand, time.monotonic() + seconds
-        self._demanded.set()
+        self._set_anchored()
         return demand.keys
+
+    def _by_priority(self) -> list[tuple[Demand, float]]:
+        """The demands with their expiry. Those of exports come before that of the page."""
+        return [of for _, of in sorted(self._demands.copy().items(), key=lambda item: item[0] == PAGE)]
+
+    def _set_anchored(self) -> None:
+        """Give the board the anchored points of the first demand. Edits thus wait until an export has its tracks."""
+        with self.board.changed:
+            for demand, _ in self._by_priority()[:1]:
+                self.board.set_anchored(demand.anchored)
+        self._demanded.set()
 
     def _final_share(self, keys: Sequence[str], within: range) -> float:
         with self.board.changed:
             return float(np.mean([self.board.found(key).final[within.start : within.stop].mean() for key in keys]))
 
     def _next_demand(self) -> Demand | None:
-        """The unfinished part of a demand that has not expired. Those of exports come before that of the page."""
+        """The unfinished part of a demand that has not expired."""
         now = time.monotonic()
-        for _, (demand, expiry) in sorted(self._demands.copy().items(), key=lambda item: item[0] == PAGE):
+        for demand, expiry in self._by_priority():
             frames = slice(demand.within.start, demand.within.stop)
             with self.board.changed:
                 unfinished = [key for key in demand.keys if not self.board.found(key).final[frames].all()]
+                if demand.anchored != self.board.anchored:
+                    unfinished = [key for key in unfinished if not is_anchored(key)]
             if unfinished and now < expiry:
-                return Demand(unfinished, demand.within)
+                return demand._replace(keys=unfinished)
         return None
 
     def _track_demands(self) -> None:
@@ -195,12 +212,17 @@ class Followed:
                 self._stepped.set()
 
     def _step(self, demand: Demand) -> None:
-        """Write the exact tracker's next step to the board, or else note its error."""
-        arguments = demand.keys, self._look, demand.within.start, demand.within.stop
+        """Write the exact tracker's next step to the board, or else note its error. An edit may cancel the step."""
+        arguments = demand.keys, self._look, demand.within.start, demand.within.stop, demand.anchored
         try:
-            for keys, first, arrays in self._calls.submit(self._call, "step", *arguments).result():
-                self.board.write(keys, first, TracksWithError(*arrays), Rank.FINAL)
+            step = self._calls.submit(
+                self._call, "step", *arguments, on_note=lambda _: self.board.anchored == demand.anchored
+            )
+            for keys, first, arrays, rank in step.result():
+                self.board.write_exact(keys, first, TracksWithError(*arrays), np.asarray(rank), demand.anchored)
             self._unsaved.set()
+        except CancelledError:
+            pass
         except EverypointError as error:
             with self.board.changed:
                 self.error = str(error)

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import threading
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from concurrent.futures import CancelledError
 from pathlib import Path
 from typing import Any
 
@@ -17,20 +18,20 @@ from everypoint.data.points.queries_csv import arrays_of
 from everypoint.errors import EverypointError, ResourceError
 from everypoint.interfaces.viewer.frames import open_frames
 from everypoint.interfaces.viewer.scan import footage_of
-from everypoint.interfaces.viewer.tracking.board import places_of
+from everypoint.interfaces.viewer.tracking.board import is_anchored, places_of
 from everypoint.interfaces.viewer.videos import DEFAULT_PRESET, Video
 from everypoint.pipeline.clip.clip import Clip
 from everypoint.pipeline.clip.geometry import geometry_for
-from everypoint.pipeline.clip.parts import Answer
 from everypoint.pipeline.clip.queries import Request
 from everypoint.pipeline.clip.runs import run_inputs
+from everypoint.trackers.growing import Growing
 
 
 class Improver:
     """Tracks the points and pixels of one video.
 
     Args:
-        notify: gets the finished share of dense tracks.
+        notify: gets the finished share of dense tracks and of anchored points, and may cancel them.
         video: as :meth:`Video.to_json` gives it.
         masks: the number and the packed masks of each object on screen.
     """
@@ -47,29 +48,33 @@ class Improver:
             self._objects = Objects(self._footage.meta, {number: str(number) for number, _ in masks}, dict(masks))
         has_cameras = "geometry" in run_inputs(self._video.results, self._footage.config)
         self._geometry = geometry_for(self._footage, has_cameras, self._objects)
-        self._groups: dict[tuple[str, ...], Answer] = {}  # by the keys of points that were asked for together
+        self._groups: dict[tuple[str, ...], Growing] = {}  # by the keys of points that were asked for together
         self._clips: dict[str, Clip] = {}  # by preset
 
-    def step(self, keys: list[str], look: int, start: int, stop: int) -> list[tuple[list[str], int, Any]]:
+    def step(self, keys: list[str], look: int, start: int, stop: int, anchored: list[str]) -> list[tuple[Any, ...]]:
         """Track those frames between ``start`` and ``stop`` that are nearest to the frame ``look`` and not final.
 
-        Returns the new final tracks, each as the keys of its points, its first frame and its arrays.
+        ``anchored`` has the keys of all anchored points. Returns the new tracks, each as the keys of its points, its
+        first frame, its arrays and their ranks.
         """
         within, wanted = range(start, stop), set(keys)
         self._frames.look(look)
+        self._groups = {of: self._groups[of] for of in self._groups if not is_anchored(of[0]) or list(of) == anchored}
+        new = sorted(wanted.difference(*self._distances(wanted, look, within)))
+        free = [key for key in new if not is_anchored(key)]
+        for together in filter(None, [free, anchored if len(free) < len(new) else []]):
+            queries, corrections = arrays_of(list(map(places_of, together)))
+            clip, request = self._clip(self._video.preset), Request(queries, together, corrections)
+            self._groups[tuple(together)] = clip.answer_in_parts(request, self._objects, self._geometry)
         distances = self._distances(wanted, look, within)
-        if new := sorted(wanted.difference(*distances)):
-            queries, corrections = arrays_of(list(map(places_of, new)))
-            clip, request = self._clip(self._video.preset), Request(queries, new, corrections)
-            self._groups[tuple(new)] = clip.answer_in_parts(request, self._objects, self._geometry)
-            distances = self._distances(wanted, look, within)
-        group = min(distances, key=distances.__getitem__)
+        group = min(distances, key=lambda of: (distances[of], is_anchored(of[0])))
         try:
-            pieces = self._groups[group].extend(look, within)
-        except EverypointError:
+            with self._cancellable() if is_anchored(group[0]) else contextlib.nullcontext():
+                pieces = self._groups[group].extend(look, within)
+        except (EverypointError, CancelledError):
             del self._groups[group]  # its state is unknown
             raise
-        return [([group[n] for n in columns], int(first), tracks) for columns, first, tracks in pieces]
+        return [([group[n] for n in columns], int(first), tracks, rank) for columns, first, tracks, rank in pieces]
 
     def _distances(self, wanted: set[str], look: int, within: range) -> dict[tuple[str, ...], int]:
         """How far from ``look`` the next step is, for each unfinished group that has a wanted point."""
@@ -78,6 +83,12 @@ class Improver:
 
     def dense(self, frame: int, files: list[str]) -> str:
         """Track every pixel of a frame with ``quick``, and return the first of these files that could be written."""
+        with self._cancellable():
+            return str(_written(self._clip(DEFAULT_PRESET).dense(frame), list(map(Path, files))))
+
+    @contextlib.contextmanager
+    def _cancellable(self) -> Iterator[None]:
+        """Notify the viewer of the progress in this block. If it cancels, that raises ``CancelledError``."""
         caller = threading.get_ident()
 
         def listener(share: float) -> None:
@@ -86,7 +97,7 @@ class Improver:
 
         progress.listeners.append(listener)
         try:
-            return str(_written(self._clip(DEFAULT_PRESET).dense(frame), list(map(Path, files))))
+            yield
         finally:
             progress.listeners.remove(listener)
 

@@ -6,7 +6,7 @@ import contextlib
 import dataclasses
 import tempfile
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 
@@ -26,7 +26,7 @@ from everypoint.interfaces.viewer.kept import Kept, identity
 from everypoint.interfaces.viewer.models import Answering, models_of
 from everypoint.interfaces.viewer.scan import Scan
 from everypoint.interfaces.viewer.tools.objects import ObjectTool
-from everypoint.interfaces.viewer.tracking.board import Board, key_of
+from everypoint.interfaces.viewer.tracking.board import Board, is_anchored, key_of
 from everypoint.interfaces.viewer.tracking.carried import keep_saved
 from everypoint.interfaces.viewer.tracking.colours import Colours
 from everypoint.interfaces.viewer.tracking.drafts import Drafts
@@ -41,7 +41,10 @@ if TYPE_CHECKING:
 
 
 class PointTracks:
-    """The tracks of one video. ``config`` returns its options, and ``start`` starts the exact tracker."""
+    """The tracks of one video.
+
+    ``config`` returns its options, ``points`` those of its document, and ``start`` starts the exact tracker.
+    """
 
     def __init__(
         self,
@@ -50,6 +53,7 @@ class PointTracks:
         *,
         scan: Scan,
         config: Callable[[], Config],
+        points: Callable[[], Iterable[Marked]],
         kept: Kept,
         objects: ObjectTool,
         start: Start,
@@ -59,6 +63,7 @@ class PointTracks:
         self._meta = frames.meta
         self._scan = scan
         self._config = config
+        self._points = points
         self._kept = kept
         self._objects = objects
         self._start = start
@@ -105,7 +110,8 @@ class PointTracks:
         followed, marked = self.followed, [point for point, _ in asked]
         on_objects = self._on_objects(marked)
         frames = on_objects.frames_needed(followed.board, within, self.cuts)
-        found = followed.news([Asked(point.places, have) for point, have in asked], look, frames, wait)
+        wanted = [Asked(point.places, have) for point, have in asked]
+        found = followed.news(wanted, look, frames, wait, self._anchored(marked))
         if on_objects.frames_needed(followed.board, within, self.cuts) != frames:
             found = [news._replace(final=False) for news in found]
         if any(piece.final for n in on_objects.columns for piece in found[n].pieces):
@@ -113,6 +119,11 @@ class PointTracks:
                 drafts = [piece for piece in found[n].pieces if not piece.final]
                 found[n] = found[n]._replace(pieces=drafts + pieces)
         return found
+
+    def _anchored(self, marked: Sequence[Marked]) -> list[str]:
+        """The keys of the document's anchored points, which are tracked together. ``marked`` may have newer places."""
+        points = {point.id: point for point in (*self._points(), *marked)}
+        return sorted(filter(is_anchored, {key_of(point.places) for point in points.values()}))
 
     def _on_objects(self, marked: Sequence[Marked]) -> PointsOnObjects:
         return PointsOnObjects(self._objects.last_followed()[0], marked, self._meta)
@@ -163,7 +174,7 @@ class PointTracks:
         else:
             waited_for = None
             while (frames := on_objects.frames_needed(followed.board, final_in, self.cuts)) != waited_for:
-                followed.wait_until_final(points, waited_for := frames)
+                followed.wait_until_final(points, waited_for := frames, self._anchored(marked))
         rows = followed.board.rows(map(key_of, points))
         for n, pieces in on_objects.final_pieces(followed.board).items():
             for first, held, _ in pieces:

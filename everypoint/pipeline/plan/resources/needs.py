@@ -63,7 +63,7 @@ class Needs:
         """Whether a GPU is worth its queue. For the short jobs of the fast presets it is not."""
         if stage == "features":
             fast = isinstance(self.plan.methods[stage][wildcards.key], ResNet)
-        elif stage in ("networks", "propagate"):
+        elif stage in ("networks", "appearance", "propagate"):
             fast = not self._here()
         elif stage in ("window", "tracks", "pseudo_depth"):
             preset = self.plan.presets[wildcards.preset]

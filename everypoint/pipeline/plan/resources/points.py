@@ -6,16 +6,20 @@ import contextlib
 import math
 import os
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import numpy as np
 
 from everypoint.base.artifacts import atomic
+from everypoint.config.tracking.appearance import MIN_LABELS
 from everypoint.data.video.datasets.base import TRACKS
 from everypoint.data.video.datasets.registry import reader_of
 from everypoint.errors import ArtifactError, InputError
 from everypoint.pipeline.clip.queries import expected_points
 from everypoint.pipeline.plan.videos import Videos
-from everypoint.trackers.corrections import FEW
+
+if TYPE_CHECKING:
+    from everypoint.data.points.query_rows import Rows
 
 
 def count_points(videos: Videos, video: str) -> int:
@@ -35,7 +39,7 @@ def count_points(videos: Videos, video: str) -> int:
         if made := _current_queries(videos, video):
             shapes = atomic.npz_shapes(made)
             points, corrections = shapes["queries"][0], shapes.get("corrections", (0,))[0]
-            return points + min(corrections, FEW * points)  # further ones are tracked only to their neighbours
+            return points + min(corrections, 2 * points)  # each label is tracked only to its neighbours
     return TRACKS if _has_own_queries(videos, video) else _rows(labels) or grid
 
 
@@ -59,10 +63,10 @@ def query_rounds(videos: Videos, video: str) -> list[np.ndarray]:
             return [np.zeros(points, int)]
         if entry.is_annotated:
             return [_spread(points, frames[:: videos.config.evaluate.query_stride])]
-        if (listed := _listed_frames(entry.queries)) is None:
+        if (listed := _listed(entry.queries)) is None:
             return [_spread(points, frames)]
         used = videos.frames_of(video)
-        return [((listed - used.start) // used.stride).clip(0, frames[-1])]
+        return [((listed.t - used.start) // used.stride).clip(0, frames[-1])]
     grid = expected_points(options, size.frames, (size.height, size.width))
     first = min(options.query_frame, frames[-1])
     times = _spread(grid, frames if options.random else frames[first :: options.every or len(frames)])
@@ -83,14 +87,20 @@ def _current_queries(videos: Videos, video: str) -> str | None:
     return made if labels is None or os.path.getmtime(made) >= os.path.getmtime(labels) else None
 
 
-def _listed_frames(labels: Path | None) -> np.ndarray | None:
-    """The column t of a table of ours; None for other files."""
+def may_have_enough_labels(labels: Path) -> bool:
+    """Whether a file may label one point often enough to learn its appearance. Only tables of ours are read."""
+    rows = _listed(labels)
+    return rows is None or bool(np.bincount(rows.track[rows.visible]).max(initial=0) >= MIN_LABELS)
+
+
+def _listed(labels: Path | None) -> Rows | None:
+    """The rows of a table of ours; None for other files."""
     from everypoint.data.points.query_rows import read_rows
     from everypoint.data.points.table import Sheet
 
     if labels is not None and labels.suffix.lower() == ".csv":
         with contextlib.suppress(OSError, InputError):
-            return read_rows(Sheet(labels).points()).t
+            return read_rows(Sheet(labels).points())
     return None
 
 

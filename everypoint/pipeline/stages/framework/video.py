@@ -65,6 +65,11 @@ class Video:
         """The number of queries, for estimates."""
         return self.config.queries.grid**2
 
+    @property
+    def may_have_enough_labels(self) -> bool:
+        """Whether it may have a point with enough labels to learn its appearance."""
+        return self.entry is not None and self.entry.queries is not None
+
     def query_rounds(self) -> list[np.ndarray]:
         """The frames, int [N], of each set of queries that is tracked at once; for estimates."""
         return [np.zeros(self.points, int)]

@@ -127,6 +127,9 @@ class Faked:
         self.asked.append(asked)
         return JSONResponse(await run_in_threadpool(self._answer, asked))
 
+    def _uncertain(self, _: Request) -> Response:
+        return JSONResponse([{"t": t, "name": self.asked[-1]["points"][0]["id"]} for t in self.doubtful])
+
     async def _keep(self, request: Request) -> Response:
         self.kept = await request.json() if self.keeping else None
         return JSONResponse(self.keeping)
@@ -165,6 +168,7 @@ class Faked:
                 Route(one + "/truth", lambda _: JSONResponse(None)),
                 Route(one + "/opening", lambda _: JSONResponse({"made": [], "kept": self.kept})),
                 Route(one + "/follow", self._follow, methods=["POST"]),
+                Route(one + "/uncertain", self._uncertain, methods=["POST"]),
                 Route(one + "/kept", self._keep, methods=["POST"]),
                 Route(one + "/document", self._exchange, methods=["POST"]),
                 Route(one + "/export", self._export, methods=["POST"]),

@@ -87,9 +87,9 @@ def test_a_click_shows_a_draft_that_becomes_final(visit):
     assert [point["have"] for point in first["points"]] == [3, 0]  # nothing is sent twice
 
 
-def test_the_longest_doubt_comes_first_at_its_end_towards_the_query(visit):
+def test_the_proposed_frames_come_in_turn(visit):
     server = faked.Faked()
-    server.doubtful = [2, 5, 6, 7]
+    server.doubtful = [7, 2]
     page = visit(server)
     page.keyboard.press("End")
     page.mouse.click(*at(page, 40, 24))

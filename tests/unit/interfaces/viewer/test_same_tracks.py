@@ -13,8 +13,7 @@ from everypoint import api
 from everypoint.base.track_arrays import cut
 from everypoint.interfaces.viewer.tools import objects
 from everypoint.interfaces.viewer.tracking import improving
-from everypoint.trackers.growing import Piece
-from everypoint.trackers.preview import rated_of
+from everypoint.trackers.preview import Piece, rated_of
 from tests.unit.applications.segmentation.made import ByColour, saved, scene
 from tests.unit.interfaces.viewer import made
 from tests.unit.interfaces.viewer.test_server import client, idle, on_screen, put, state_of

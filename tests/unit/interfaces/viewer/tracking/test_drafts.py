@@ -10,8 +10,7 @@ import pytest
 
 from everypoint.data.points.queries_csv import Place
 from everypoint.interfaces.viewer.tracking.board import Board, key_of
-from everypoint.interfaces.viewer.tracking.drafts import Drafts
-from everypoint.trackers.corrections import blended
+from everypoint.interfaces.viewer.tracking.drafts import Drafts, blended
 from everypoint.trackers.draft import Arrived
 
 FRAMES = 12
