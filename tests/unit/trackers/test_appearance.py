@@ -33,7 +33,7 @@ CHEAP = {"flow": {"quality": "ultrafast"}, "semantic": None}
 def occlusions():
     """Frames with an occluder, and the true tracks and visibility of some points that are seen often enough."""
     made = scene("occluder", FRAMES, SIZE)
-    xy, visible = ground_truth(made, sample_points(made, 40, 0, margin=3.0))
+    xy, visible = ground_truth(made, sample_points(made, 40, 0))
     often = visible.sum(0) >= FRAMES // 2
     return render(made), np.float32(xy[:, often]), visible[:, often]
 

@@ -219,7 +219,9 @@ class Followed:
                 self._call, "step", *arguments, on_note=lambda _: self.board.anchored == demand.anchored
             )
             for keys, first, arrays, rank in step.result():
-                self.board.write_exact(keys, first, TracksWithError(*arrays), np.asarray(rank), demand.anchored)
+                tracks = TracksWithError(*arrays)
+                ranks = np.broadcast_to(np.uint8(rank), tracks.visible.shape)
+                self.board.write_exact(keys, first, tracks, ranks, demand.anchored)
             self._unsaved.set()
         except CancelledError:
             pass

@@ -84,8 +84,10 @@ class InThisProcess:
 
 def as_sent(value):
     """A value as it arrives in another process."""
-    worker._send(pipe := io.BytesIO(), [value])
-    return worker._receive(io.BytesIO(pipe.getvalue()))[0]
+    pipes = worker._Pipes(pipe := io.BytesIO(), pipe)
+    pipes.send(value)
+    pipe.seek(0)
+    return pipes.receive()[0]
 
 
 in_a_thread = InThisProcess
