@@ -157,4 +157,7 @@ class AnchoredTracks:
             origin = np.array([stretch.first, 0, 0])
             hidden = hidden_from(paths.visible, np.array(labels) - origin, marks - origin)
             paths.visible[hidden], paths.confidence[hidden] = False, 0
+            refuted = hidden & ~hidden[:, ::-1]  # such a path has followed another surface, so the other replaces it
+            for values in paths:
+                values[refuted] = values[:, ::-1][refuted]
         return paths

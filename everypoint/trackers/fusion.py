@@ -18,7 +18,7 @@ NEARER_TRUST, ARRIVAL_TRUST = 0.5, 0.5  # add to a path's confidence: near its l
 OCCLUDED_TRUST = 0.5  # factor, where a path is occluded
 JUMP_COST, JUMP_PX = 3.0, 4.0  # of the Cauchy loss on steps that no path takes
 PEAK_PX = 3.0  # from a peak, at which its log odds have fallen by 1
-ODDS_RANGE = -5.0, 8.0  # of a peak's say
+ODDS_RANGE = -5.0, 8.0  # to which those of peaks are clipped
 VISIBLE_ODDS = 2.0  # above which a peak makes its point visible
 ABSENT_ODDS = -4.0  # of the highest peak, below which the point is occluded
 BARRED = 1e4  # the cost of missing a label
@@ -96,7 +96,7 @@ def _averaged(
 def _rated_by_peaks(
     found: TracksWithError, distances: np.ndarray, peak_odds: np.ndarray, away: np.ndarray
 ) -> TracksWithError:
-    """Add the peaks' say to visibility and confidence. ``distances`` [F, S, K] lead from the choice to each candidate."""
+    """Judge the visibility and confidence of a track by the peaks. All candidates are ``distances`` from it."""
     odds = _odds_at(distances[..., 2:], peak_odds)
     visible = (odds > VISIBLE_ODDS) | (found.visible & (peak_odds.max(-1) > ABSENT_ODDS))
     rival = np.where(distances[..., 2:] > 2 * PEAK_PX, peak_odds, -np.inf).max(-1)

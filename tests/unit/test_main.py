@@ -121,7 +121,7 @@ def test_the_first_page_shows_everyday_commands_with_an_example(monkeypatch, cap
     assert end.value.code == 0
     everyday, others = capsys.readouterr().out.split("\nOther commands:\n")
     examples = re.findall(r"^ {2}(\w+) +\S.*\n +(everypoint .*)$", everyday, re.MULTILINE)
-    assert [name for name, _ in examples] == list(main_module.EVERYDAY) == ["run", "view", "export", "evaluate", "demo"]
+    assert [name for name, _ in examples] == ["run", "init", "view", "export", "evaluate", "demo"]
     for _, example in examples:  # they are valid
         main_module.parser().parse_args(example.split()[1:])
     assert "render-scene" in others

@@ -15,7 +15,7 @@ from everypoint.applications.segmentation.objects import Objects
 from everypoint.applications.segmentation.views import CERTAIN, packed
 from everypoint.data.video.sources.discover import only_entry
 from everypoint.pipeline.stages import frames as frames_stage
-from everypoint.pipeline.stages import overlay as overlay_stage
+from everypoint.pipeline.stages.applications import overlay as overlay_stage
 from tests.unit.data.video.clips import encode, run
 from tests.unit.data.video.player import play
 

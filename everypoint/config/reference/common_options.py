@@ -18,6 +18,7 @@ from everypoint.config.trackers import TRACKERS
 
 # The options that the manual names. A test finds those that are missing here.
 IN_GUIDES = [
+    "appearance",
     "depth.folder",
     "depth.kind",
     "depth.weights",
@@ -92,6 +93,7 @@ IN_GUIDES = [
     "semantic.cells",
     "semantic.every",
     "source",
+    "sparse.cotracker.cycle_threshold",
     "sparse.alltracker",
     "sparse.appearance_threshold",
     "sparse.mutual",

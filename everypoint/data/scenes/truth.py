@@ -7,7 +7,6 @@ import numpy as np
 from everypoint.data.scenes.scene import NEAR, Scene, hits, surface_at
 from everypoint.errors import InputError
 
-MARGIN_PX = 1.5  # between an annotated point and the outline of its object
 SAME_DEPTH = 1e-9  # surfaces whose inverse depths differ by less, relatively, count as one
 
 
@@ -111,7 +110,7 @@ def annotations(scene: Scene, n_points: int, seed: int = 0) -> tuple[np.ndarray,
     return points, ~visible.T
 
 
-def sample_points(scene: Scene, n_points: int, seed: int = 0) -> np.ndarray:
+def sample_points(scene: Scene, n_points: int, seed: int = 0, *, margin: float = 1.5) -> np.ndarray:
     """Random queries float64 [N, 3], raster (t, x, y), spread evenly over objects; see :func:`annotations`.
 
     Raises :class:`InputError` if no layer is visible in any frame.
@@ -123,7 +122,7 @@ def sample_points(scene: Scene, n_points: int, seed: int = 0) -> np.ndarray:
     for t in np.tile(np.arange(scene.frames), -(-max(n_points, 64) // scene.frames)):
         xy = rng.uniform([0, 0], [scene.size[1], scene.size[0]], (256, 2))
         layer, _, _ = surface_at(scene, int(t), xy)
-        clear = (layer >= 0) & _away_from_outlines(scene, int(t), xy, layer)
+        clear = (layer >= 0) & _away_from_outlines(scene, int(t), xy, layer, margin)
         for n, name in enumerate(names):
             of_object = xy[clear & (object_of[layer] == n)][:4]  # few per frame, so that all frames contribute
             points[name] += [np.array([t, *point]) for point in of_object]
@@ -137,10 +136,10 @@ def sample_points(scene: Scene, n_points: int, seed: int = 0) -> np.ndarray:
     return np.array(chosen).reshape(-1, 3)
 
 
-def _away_from_outlines(scene: Scene, t: int, xy: np.ndarray, layer: np.ndarray) -> np.ndarray:
+def _away_from_outlines(scene: Scene, t: int, xy: np.ndarray, layer: np.ndarray, margin: float) -> np.ndarray:
     """Whether the same layer is visible all around each point, and the point is not at the frame's border, bool [N]."""
     height, width = scene.size
-    clear = (xy > MARGIN_PX).all(axis=1) & (xy[:, 0] < width - MARGIN_PX) & (xy[:, 1] < height - MARGIN_PX)
+    clear = (xy > margin).all(axis=1) & (xy[:, 0] < width - margin) & (xy[:, 1] < height - margin)
     for angle in np.arange(8) * (np.pi / 4):
-        clear &= surface_at(scene, t, xy + MARGIN_PX * np.array([np.cos(angle), np.sin(angle)]))[0] == layer
+        clear &= surface_at(scene, t, xy + margin * np.array([np.cos(angle), np.sin(angle)]))[0] == layer
     return clear

@@ -104,11 +104,17 @@ def arguments_of(snakemake: Any, stage: Callable[..., None], runtime: Mapping[st
     values["log"] = next(iter(getattr(snakemake, "log", ())), "")
     run, resources = snakemake.config["runtime"], getattr(snakemake, "resources", {})
     values["device"] = device_of_job(run["device"], resources, submitted=run.get("submitted", False))
-    for named in (snakemake.wildcards, snakemake.output, snakemake.input, snakemake.params):
+    for named in (snakemake.wildcards, snakemake.output, snakemake.input, _parameters(snakemake)):
         values |= dict(named.items())
     if keyed := values.get("keyed"):
         values["digest"] = keyed.key.digest
     return arguments_from(values, stage, runtime)
+
+
+def _parameters(snakemake: Any) -> dict[str, Any]:
+    """A rule's parameters. Ours are bundled as ``arguments``, because each one costs Snakemake time per planned job."""
+    given = dict(snakemake.params.items())
+    return {**given.pop("arguments", {}), **given}
 
 
 def arguments_from(values: dict[str, Any], stage: Callable[..., None], runtime: Mapping[str, Any]) -> dict[str, Any]:
@@ -126,7 +132,7 @@ def _failure_of(snakemake: Any, stage: Callable[..., None], arguments: dict[str,
         with slurm.back_into_the_queue(submitted=submitted), _cleaning(snakemake):
             if arguments.get("device", "cpu") != "cpu":
                 _claim_gpus(snakemake.resources)
-            if (keyed := snakemake.params.get("keyed")) and "keyed" not in arguments:
+            if (keyed := _parameters(snakemake).get("keyed")) and "keyed" not in arguments:
                 keyed.make(lambda: retried(stage)(**arguments))
             else:
                 retried(stage)(**arguments)

@@ -6,7 +6,6 @@ Every Snakemake process makes the plan first, also that of a cluster job. So it 
 from __future__ import annotations
 
 import functools
-import importlib
 import os
 from collections import UserDict
 from collections.abc import Iterable, Iterator, Mapping
@@ -21,7 +20,7 @@ from everypoint.data.video.sources.discover import Entry
 from everypoint.pipeline.jobs.costs import reads_windows
 from everypoint.pipeline.plan.rule_names import RESTORE
 from everypoint.pipeline.plan.rules import Rules
-from everypoint.pipeline.stages.framework.declaration import Step
+from everypoint.pipeline.stages.framework.declaration import Step, stage_module
 from everypoint.pipeline.stages.framework.registry import all_stages
 
 STAGES = (*all_stages(), "report")
@@ -139,11 +138,6 @@ def runtime_of(config: Any) -> dict[str, Any]:
 def expanded(folder: str | None) -> str | None:
     """A folder with the user's home in place of ``~``."""
     return os.path.expanduser(folder) if folder else None
-
-
-def stage_module(name: str) -> Any:
-    """The module of a rule, with ``run`` and ``VERSION``."""
-    return importlib.import_module(f"everypoint.pipeline.stages.{name}")
 
 
 def stage_versions() -> dict[str, int]:

@@ -7,6 +7,6 @@
 * ``VERSION`` is raised when the stage would now write something else. Its results and all later ones are then made
   again, so raise that of an expensive stage only to correct it.
 
-``framework/`` declares the stages, finds them, and runs them in one process. Modules import torch and the like inside
-``run``, because the workflow reads every declaration before it starts.
+``applications/`` has the stages that apply finished tracks. ``framework/`` declares the stages, finds them, and runs
+them in one process. Modules import torch and the like inside ``run``, since planning reads every declaration.
 """

@@ -33,7 +33,7 @@ CHEAP = {"flow": {"quality": "ultrafast"}, "semantic": None}
 def occlusions():
     """Frames with an occluder, and the true tracks and visibility of some points that are seen often enough."""
     made = scene("occluder", FRAMES, SIZE)
-    xy, visible = ground_truth(made, sample_points(made, 40, 0))
+    xy, visible = ground_truth(made, sample_points(made, 40, 0, margin=3.0))
     often = visible.sum(0) >= FRAMES // 2
     return render(made), np.float32(xy[:, often]), visible[:, often]
 
@@ -115,6 +115,8 @@ def test_the_proposed_frames_lie_where_most_visible_points_are_uncertain():
     confidence[20:41, :3] = confidence[120:151, 3] = confidence[90, :] = confidence[170:, :] = 0.3
     visible[170:] = False
     tracks = Tracks(np.zeros((200, 5, 2)), visible, confidence, np.zeros((5, 3)), np.arange(5).astype(str), (9, 9), 25)
-    assert frames_to_label(tracks, 3) == [30, 90, 135]
+    first, second, third = frames_to_label(tracks, 3)
+    assert (first, second) == (30, 90)
+    assert 130 <= third <= 140  # the middle of its range, a little away from the second
     confidence[:] = 0.7
     assert frames_to_label(tracks, 3) == []

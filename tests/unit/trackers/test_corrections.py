@@ -220,7 +220,9 @@ def test_an_edit_repeats_only_its_own_stretch():
     assert calls == [(1, range(200, 401))]
     assert (np.delete(at_once, range(201, 400), 0) == Rank.FINAL).all()
     assert (finished == Rank.FINAL).all()
-    for mine, fresh in zip(edited.tracks, anchored(*labels_at([*times, 300], times), walking, 800).finish(), strict=True):
+    for mine, fresh in zip(
+        edited.tracks, anchored(*labels_at([*times, 300], times), walking, 800).finish(), strict=True
+    ):
         np.testing.assert_array_equal(mine, fresh)
 
 

@@ -17,7 +17,6 @@ from everypoint.errors import ArtifactError
 from everypoint.motion.files import save_model
 from everypoint.motion.inference.tracker import model_tracks
 from everypoint.motion.planes.model import PlanesModel
-from tests.unit.motion.planes.made import set_camera
 from everypoint.trackers.base import TrackInputs, track
 from everypoint.trackers.chain import chain_tracks
 from everypoint.trackers.chaining.evidence import Evidence

@@ -7,9 +7,9 @@ import contextlib
 import math
 import os
 import threading
-import time
 from collections.abc import Generator
 from dataclasses import dataclass, field
+from time import monotonic, sleep
 from typing import Any, NamedTuple
 
 from everypoint.base.host import system
@@ -61,15 +61,15 @@ class _LimitedWorker(Worker):
 
     def _watch(self, memory: int | None) -> None:
         while self.process.poll() is None:
-            if time.monotonic() > self.deadline:
+            if monotonic() > self.deadline:
                 self.kill("its decoder does not answer")
             elif memory and system.memory_of(self.process.pid) > memory:
                 self.kill("it needs too much memory")
-            elif time.monotonic() > self.idle_since + IDLE_SECONDS:
+            elif monotonic() > self.idle_since + IDLE_SECONDS:
                 with contextlib.suppress(ValueError):  # a request has just taken it
                     _idle[os.getpid()].remove(self)
                     self.close()
-            time.sleep(WATCH_SECONDS)
+            sleep(WATCH_SECONDS)
 
     def kill(self, failure: str) -> None:
         self.failure = self.failure or failure
@@ -107,14 +107,14 @@ class Request:
     def __iter__(self) -> Generator[dict[str, Any], None, None]:
         worker, is_intact = self.worker, False
         try:
-            worker.deadline = time.monotonic() + self._seconds
+            worker.deadline = monotonic() + self._seconds
             for message in self._messages:
                 worker.deadline, is_intact = math.inf, True
                 if "findings" in message:
                     vars(self.log).update(message["findings"])
                 else:
                     yield message
-                worker.deadline, is_intact = time.monotonic() + self._seconds, False
+                worker.deadline, is_intact = monotonic() + self._seconds, False
             is_intact = True
         except WorkerEndedError:
             if self._running.acquire(blocking=False):
@@ -127,10 +127,10 @@ class Request:
 
     def _keep_worker(self) -> None:
         """Cancel what is left of the request, and leave its worker to the next one."""
-        self.worker.deadline = time.monotonic() + CANCEL_SECONDS
+        self.worker.deadline = monotonic() + CANCEL_SECONDS
         with contextlib.suppress(WorkerEndedError):
             self._messages.close()
-        self.worker.deadline, self.worker.idle_since = math.inf, time.monotonic()
+        self.worker.deadline, self.worker.idle_since = math.inf, monotonic()
         _idle[os.getpid()].append(self.worker)
 
     def stop(self) -> None:

@@ -5,10 +5,12 @@ from __future__ import annotations
 import enum
 import functools
 import importlib
+import pkgutil
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
+from types import ModuleType
 from typing import Any, Literal, NamedTuple, cast
 
 import numpy as np
@@ -280,7 +282,20 @@ class Stage:
 @functools.cache
 def stage_named(name: str) -> Stage:
     """The declaration in the module of this name."""
-    return importlib.import_module(f"everypoint.pipeline.stages.{name}").STAGE
+    return stage_module(name).STAGE
+
+
+def stage_module(name: str) -> ModuleType:
+    """The module of a stage."""
+    return importlib.import_module(stage_modules()[name])
+
+
+@functools.cache
+def stage_modules() -> dict[str, str]:
+    """The full names of the stages' modules, by their last part."""
+    packages = map(importlib.import_module, ("everypoint.pipeline.stages", "everypoint.pipeline.stages.applications"))
+    found = (module for of in packages for module in pkgutil.iter_modules(of.__path__, f"{of.__name__}."))
+    return {module.name.rpartition(".")[2]: module.name for module in found if not module.ispkg}
 
 
 def job_options(step: Step) -> dict[str, Any]:

@@ -3,24 +3,17 @@
 from __future__ import annotations
 
 import functools
-import importlib
-import pkgutil
-import sys
 from collections.abc import Iterable, Iterator
 
-from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, stage_named
+from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, stage_module, stage_modules, stage_named
 from everypoint.pipeline.stages.framework.job import Recipe
 from everypoint.pipeline.stages.framework.video import Video
-
-PACKAGE = "everypoint.pipeline.stages"
 
 
 @functools.cache
 def all_stages() -> dict[str, Stage]:
     """The stages of a video by name, each after those that it reads."""
-    names = (module.name for module in pkgutil.iter_modules(sys.modules[PACKAGE].__path__))
-    modules = (importlib.import_module(f"{PACKAGE}.{name}") for name in names)
-    stages = [module.STAGE for module in modules if hasattr(module, "STAGE")]
+    stages = [module.STAGE for module in map(stage_module, stage_modules()) if hasattr(module, "STAGE")]
     return {stage.name: stage for stage in sorted(stages, key=lambda stage: (_depth(stage), stage.name))}
 
 

@@ -18,7 +18,7 @@ from everypoint.data.video.decoding.ffmpeg import probe
 from everypoint.data.video.masks import label_type, read_masks
 from everypoint.data.video.sources.discover import Entry, only_entry
 from everypoint.pipeline.stages import frames as frames_stage
-from everypoint.pipeline.stages import overlay as overlay_stage
+from everypoint.pipeline.stages.applications import overlay as overlay_stage
 from tests.shared import shared
 from tests.unit.data.video.test_sidecars import META
 

@@ -19,7 +19,7 @@ from everypoint.data.video.decoding.ffmpeg import probe
 from everypoint.data.video.decoding.stills import STILL_FPS
 from everypoint.data.video.reader import Reader
 from everypoint.data.video.sources.discover import only_entry
-from everypoint.pipeline.stages import measure
+from everypoint.pipeline.stages.applications import measure
 from tests.unit.applications.measure.made import GRID, moved, tracks_of
 from tests.unit.data.video.clips import LOSSLESS, encode, pattern, run
 

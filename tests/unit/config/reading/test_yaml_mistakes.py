@@ -52,7 +52,7 @@ DEPTH = "variants:\n  rgbd:\n    preset: cadex-fast\n    depth:"
         ("max_frames: 8", "unknown key 'max_frames', it belongs under frames"),
         ("frames: {grid: 8}", "unknown key 'grid' under frames, it belongs under queries"),
         ("optimize: {steps: 8}", "unknown key 'optimize', it belongs under overrides.PRESET"),
-        ("overrides: {all: {steps: 8}}", "did you mean 'optimize.steps'"),
+        ("overrides: {all: {steps: 8}}", "did you mean .*'optimize.steps'"),
     ],
 )
 def test_the_message_names_the_cause(tmp_path, text, message):

@@ -38,7 +38,7 @@ class Moving(api.Clip):
     def __init__(self, *arguments, **options):
         super().__init__(*arguments, **options)
         self.preparation.open_step = lambda *_: lambda queries, past: self._whole(queries)
-        self.preset = self.preset.model_copy(update={"appearance": None})
+        self.tracker._learner = None
 
     @functools.cached_property
     def _whole(self):

@@ -13,7 +13,7 @@ from everypoint.config.presets import load_preset
 from everypoint.data.video.masks import PALETTE, decoded, encoded
 from everypoint.interfaces.viewer.videos import find_videos
 from everypoint.pipeline.clip.clip import Clip
-from everypoint.pipeline.stages import propagate
+from everypoint.pipeline.stages.applications import propagate
 from tests.unit.interfaces.viewer import made
 from tests.unit.interfaces.viewer.test_server import client
 

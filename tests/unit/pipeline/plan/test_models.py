@@ -59,6 +59,7 @@ def test_a_published_preset_takes_long_tracks_in_place_of_its_matches():
     assert stages(needs_of("cadex", cadex={"long_tracks": {}})) == [
         "depth",
         "features",
+        "filter",
         "flow",
         "long_tracks",
         "optimize",

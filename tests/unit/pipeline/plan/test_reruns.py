@@ -73,14 +73,14 @@ def test_a_key_runs_the_stages_that_depend_on_it(preset, changes, stages):
 # If one changes, users' models are fitted again. Change it only with a correction of these models.
 MODEL_KEYS = {
     "cadex": "322c38cb",
-    "cadex-fast": "997164b1",
+    "cadex-fast": "4d807a16",
     "cadex-nomatch": "e4056ff7",
-    "motion-model": "20d6c0e7",
+    "motion-model": "ef8e5785",
     "omnimotion": "49255f96",
     "omnimotion-depth": "ddb935fc",
-    "omnimotion-fast": "8ad0b6d8",
+    "omnimotion-fast": "d289af1c",
     "omnimotion-lite": "affc6e36",
-    "omnimotion-raft": "578726f4",
+    "omnimotion-raft": "dcc32ef6",
 }
 
 

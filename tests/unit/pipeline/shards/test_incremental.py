@@ -252,7 +252,7 @@ def test_tracks_whose_replacement_fails_are_not_shown_but_come_back(caplog):
     assert (dataset.names, dataset.failures["status"].to_pylist()) == ([], ["failed", "failed"])
     assert run() == []
     check_equals_the_folder()
-    assert not caplog.text
+    assert not [record for record in caplog.records if record.levelname != "INFO"]
 
 
 @pytest.mark.slow

@@ -1,0 +1,1 @@
+"""The stages that apply finished tracks. No other stage reads their results."""
