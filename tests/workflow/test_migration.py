@@ -7,6 +7,7 @@ import pytest
 import yaml
 
 from everypoint.config.load import deep_merge
+from everypoint.interfaces.commands.run.clean import clean
 from tests.shared import results_of
 from tests.workflow.conftest import Workflow, sha256, snapshot
 from tests.workflow.test_store import expensive, stored_models
@@ -61,3 +62,7 @@ def test_the_models_of_an_older_release_are_kept_in_the_store(tmp_path):
     assert "an earlier release has made them" in work.finished("-n").output
     work.finished("--until", "frames")
     assert set(models.values()) <= stored_models(work.results / ".store")
+    assert "Add --earlier" in clean(work.results)
+    assert set(models.values()) <= stored_models(work.results / ".store")
+    clean(work.results, earlier=True)
+    assert not stored_models(work.results / ".store")

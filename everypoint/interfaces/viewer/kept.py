@@ -22,6 +22,7 @@ import numpy as np
 from everypoint.base.artifacts import atomic
 from everypoint.base.track_arrays import TracksWithError, concatenate_tracks
 from everypoint.data.assets.cache import cache_entry
+from everypoint.data.video.sources.content import content_of
 from everypoint.errors import ArtifactError, ResourceError
 from everypoint.interfaces.viewer.tracking.board import Board
 from everypoint.interfaces.viewer.videos import DEFAULT_PRESET
@@ -32,6 +33,7 @@ if TYPE_CHECKING:
 
 GIGABYTES = 5.0  # default limit
 PAGE, TRACKS, TEMPLATES, EXPORT = "page.json", "tracks.npz", "templates.json", "export.json"
+DIGESTS = "digests"  # the folder that caches those of files
 FLOWS = 0.5  # share of the limit that the flows of one video may take
 REST = 5.0  # the pause between two writes of tracks, as a multiple of the time that a write takes
 
@@ -45,7 +47,7 @@ class Kept:
         source: what identifies the video, its content and the options with which it is read.
         gigabytes: of all videos together. 0: nothing is kept.
         config: gives the options in force, on which kept tracks depend. None: the defaults.
-        inputs: gives the files of a run on which they depend too.
+        inputs: gives the files on which they depend too.
         preset: makes the tracks. Each has its own file.
     """
 
@@ -135,21 +137,15 @@ class Kept:
         return self._tracks.with_stem(f"{self._tracks.stem}-{objects_key}") if objects_key else self._tracks
 
     def _tracker_cache_key(self) -> str:
-        """The version, the options and the inputs of the exact tracker, on which cached tracks depend."""
-        from everypoint.pipeline.stages.tracks import (
-            VERSION,  # takes longer to load than people wait for their first track
-        )
-
-        return json.dumps([VERSION, self._options, *(identity(Path(file)) for file in self._inputs())])
+        """The key of the exact tracker's tracks, and the content of the files that they are made from."""
+        return json.dumps([self._preset_key, content_of(list(map(Path, self._inputs())), self.folder.parent / DIGESTS)])
 
     @functools.cached_property
-    def _options(self) -> dict[str, Any]:
-        from everypoint.config.extensions.used import installed_code
-        from everypoint.config.user import Config
-        from everypoint.config.variants import preset_of
+    def _preset_key(self) -> str:
+        from everypoint.config.user import Config  # these take longer to load than people wait for their first track
+        from everypoint.pipeline.plan.preset_jobs import tracker_key
 
-        preset = preset_of(self._config() if self._config else Config(), self._preset)
-        return preset.depends() | ({} if preset.fits_model else installed_code(preset))  # a model's file is an input
+        return tracker_key(self._config() if self._config else Config(), self._preset)
 
     def write(self, write: Any) -> None:
         """Call ``write`` unless caching is off. A failure logs a warning and turns caching off."""

@@ -33,7 +33,7 @@ from everypoint.interfaces.viewer.tracking.tracks import PointTracks
 from everypoint.interfaces.viewer.videos import Video
 from everypoint.interfaces.viewer.work import Work
 from everypoint.pipeline.clip.queries import grid_queries
-from everypoint.pipeline.clip.runs import run_inputs
+from everypoint.pipeline.clip.runs import META, run_inputs
 
 if TYPE_CHECKING:
     from everypoint.config.user import Config
@@ -184,11 +184,12 @@ class Opened:
         paths, frames = [self.video.results] if self.video.results else self.video.entry.files, self.video.frames
         options = frames.model_dump_json(exclude={"clock"} if frames.clock == "auto" else None)
         source = [*(part for path in paths for part in identity(Path(path))), options]
+        files = [self.video.results / META] if self.video.results else paths  # that describes the content of the frames
         return Kept(
             source,
             self._gigabytes,
             lambda: self.config,
-            lambda: run_inputs(self.video.results, self.config).values(),
+            lambda: [*map(str, files), *run_inputs(self.video.results, self.config).values()],
             self.video.preset,
         )
 

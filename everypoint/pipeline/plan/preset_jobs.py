@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import Any
 
 from everypoint.base.artifacts.folder import fingerprint_of
+from everypoint.base.artifacts.runs.key import Key
 from everypoint.config.base import Method
 from everypoint.config.depth import DepthFiles
 from everypoint.config.effects import THRESHOLDS, why_ignored
@@ -19,9 +20,13 @@ from everypoint.config.features import ResNet
 from everypoint.config.matches import CotrackerMatches
 from everypoint.config.presets import changed_preset
 from everypoint.config.trackers import ModelPreset, Preset
-from everypoint.config.variants import Run
+from everypoint.config.user import Config
+from everypoint.config.variants import Run, preset_of
 from everypoint.errors import ConfigError, nearest
+from everypoint.pipeline.stages.framework.declaration import Step, stage_named
 from everypoint.pipeline.stages.framework.job import Job, Recipe
+from everypoint.pipeline.stages.framework.keys import Keys
+from everypoint.pipeline.stages.framework.video import Video
 
 
 def jobs_of(name: str, preset: Preset) -> list[Job]:
@@ -35,20 +40,29 @@ def jobs_of(name: str, preset: Preset) -> list[Job]:
     return list({(job.stage, job.key): job for job in tracks.with_inputs()}.values())
 
 
-def _with_settings(job: Job, preset: Preset, *sections: str, besides: str = "?") -> Job:
-    """Give a job the options in these sections of its preset. An intermediate result's folder gets their hash."""
+def tracker_key(config: Config, name: str) -> str:
+    """The key of a preset's tracks without a video and its files: their versions, options, weights and plug-ins."""
+    step = Step(stage_named("tracks"), Video(config, "", None), Recipe(jobs_of(name, preset_of(config, name))))
+    return Keys(frames=Key(""), objects="", reads_clips=False).of(step).digest
 
-    def own(options: dict[str, Any]) -> dict[str, Any]:
-        starts = tuple(section and f"{section}." for section in sections)
-        return {
-            path: of for path, of in options.items() if f"{path}.".startswith(starts) and not path.startswith(besides)
-        }
 
-    settings = {path: value for path, value in own(preset.settings()).items() if not why_ignored(preset, path)}
-    return _named(replace(job, settings=settings, values=own(preset.settings(with_defaults=True))))
+def _with_settings(job: Job, preset: Preset, *sections: str, besides: tuple[str, ...] = ()) -> Job:
+    """Give a job the options that make up its key: those in these sections of its preset, ``besides`` some paths.
+
+    The section "" is the whole preset. An intermediate result's folder gets the hash of the options.
+    """
+
+    def in_sections(options: dict[str, Any]) -> dict[str, Any]:
+        prefixes = tuple(f"{section}." if section else "" for section in sections)
+        paths = (path for path in options if f"{path}.".startswith(prefixes) and not path.startswith(besides))
+        return {path: options[path] for path in paths}
+
+    changed = {path: value for path, value in in_sections(preset.settings()).items() if not why_ignored(preset, path)}
+    return _named(replace(job, settings=changed, values=in_sections(preset.settings(with_defaults=True))))
 
 
 def _named(job: Job) -> Job:
+    """Append a hash of a job's options and inputs to the name of its folder."""
     if job.stage in ("optimize", "tracks"):  # whose folders have the preset's name
         return job
     inputs = [one.key for one in job.with_inputs() if one is not job]
@@ -135,7 +149,7 @@ def _long_tracks(preset: ModelPreset) -> Job:
     if not isinstance(preset.track_features, ResNet):  # whose deeper stages the job needs too, so it runs that itself
         inputs |= _given(features=_method("features", preset.track_features))
     job = Job("long_tracks", name, preset, {}, {}, inputs)
-    return _with_settings(job, preset, "long_tracks", "flow", "features", "semantic", besides="long_tracks.losses")
+    return _with_settings(job, preset, "long_tracks", "flow", "features", "semantic", besides=("long_tracks.losses",))
 
 
 def optimize_job(name: str, preset: ModelPreset) -> Job:

@@ -155,17 +155,20 @@ class State:
         return self.verdict(self.plan.output("shots", listing)).is_current
 
     def _newer_than(self, paths: Iterable[str]) -> str:
+        """A path that is newer than these files. As an input, it makes Snakemake run their job."""
+        now = os.path.getmtime(self._touched)
         for path in paths if self.request.writes else ():
-            with contextlib.suppress(OSError):  # files from a machine whose clock is ahead
-                if os.path.getmtime(path) >= self._now:
-                    os.utime(path, (self._now - 2, self._now - 2))
-        return NOW if self._now else ""
+            with contextlib.suppress(OSError):
+                if os.path.getmtime(path) >= now:  # it comes from a machine whose clock is ahead
+                    os.utime(path, (now - 2, now - 2))
+        return self._touched
 
     @functools.cached_property
-    def _now(self) -> float:
+    def _touched(self) -> str:
+        """``NOW``, whose time is that of the first call."""
         os.makedirs(NOW, exist_ok=True)
         os.utime(NOW)
-        return os.path.getmtime(NOW)
+        return NOW
 
     # ------------------------------------------------------------------------------------------------ parameters
 
@@ -214,6 +217,7 @@ class State:
         return any(self.is_forced(self.plan.output(of.stage, of)) for of in inputs)
 
     def _judge(self, output: Output) -> Verdict:
+        """Compare a result's key file with the wanted key. Results without a key may be adopted on the way."""
         plan, stage = self.plan, output.step.stage
         present = list(filter(os.path.exists, output.paths))
         may_be_stored = output.is_stored and (self._store_has_stage(stage.name) or self._migration.knows(output))
@@ -227,8 +231,7 @@ class State:
             self._keep(output, wanted, found, is_whole=is_whole)
         if self.is_forced(output):
             return Verdict(found, bool(present))
-        has_key = is_whole and found is not None and found.digest == wanted.key.digest
-        is_valid = has_key and found is not None and found.owner == wanted.key.owner
+        is_valid = is_whole and wanted.is_wanted(found)
         is_current = is_valid and len(present) == len(output.paths)
         is_stored = output.is_stored and (plan.store.has(stage.name, wanted.key.digest) or self._adopt_other(output))
         return Verdict(found, bool(present), is_valid, is_current, is_stored, is_known and not is_whole)
@@ -257,9 +260,12 @@ class State:
             key = key._replace(digest=name or EARLIER + fingerprint_of(key.files)[:20])
         else:
             return
-        stays = found is not None and found[0::3] == wanted.key[0::3] and not self.request.forced and not self._deletes
-        with contextlib.suppress(*[ResourceError] * (stays and is_whole)):  # such as read-only results
+        try:
             wanted.add_to(store, key)
+        except ResourceError:  # such as a read-only store, which is fine unless the run would replace this result
+            if not (is_whole and wanted.is_wanted(found)) or self.request.forced or self._deletes:
+                raise
+        else:
             if not self._is_registered:
                 self._register()
 
@@ -288,7 +294,8 @@ class State:
         wanted = []
         for output in outputs:
             self.plan.expected_files(output.step)  # cluster jobs take the digests from their driver
-            wanted += [self.plan.key(output).digest] * output.is_stored
+            if output.is_stored:
+                wanted.append(self.plan.key(output).digest)
         self._register(wanted)
 
     def _register(self, wanted: Iterable[str] = ()) -> None:

@@ -20,6 +20,7 @@ from everypoint.data.video.cache import recall
 from everypoint.errors import InputError, ResourceError, shown, some
 from everypoint.pipeline.dataset.assignment import Assignment
 from everypoint.pipeline.dataset.layout import is_dataset
+from everypoint.pipeline.plan.migration import EARLIER
 from everypoint.pipeline.plan.plan import STORED
 from everypoint.pipeline.plan.resources.estimate import amount
 from everypoint.pipeline.plan.results import SOURCES, check_free
@@ -39,8 +40,11 @@ class Unused(NamedTuple):
     digest: str = ""
 
 
-def clean(folder: Path, *, dry_run: bool = False) -> str:
-    """Delete what is unused in a folder of results and its store, or in a store alone. Returns a list of it."""
+def clean(folder: Path, *, dry_run: bool = False, earlier: bool = False) -> str:
+    """Delete what is unused in a folder of results and its store, or in a store alone. Returns a list of it.
+
+    The models of ``earlier`` releases cannot be fitted again, so they are deleted only on request.
+    """
     notes: list[str] = []
     if _is_results(folder):
         stores = _stores_of(folder)
@@ -52,6 +56,10 @@ def clean(folder: Path, *, dry_run: bool = False) -> str:
     else:
         raise InputError(f"{shown(folder)} is not a folder of results", cure="name the one that a run has written")
     unused += [item for store in stores for item in _in_store(store, notes)]
+    irreplaceable = {item for item in unused if item.stage == "optimize" and item.digest.startswith(EARLIER)}
+    if irreplaceable and not earlier:
+        unused = [item for item in unused if item not in irreplaceable]
+        notes.append(f"Models of earlier releases stay ({len(irreplaceable)}). Add --earlier to delete them too.")
     sizes = {item: size for item in unused if (size := _delete(item, notes, dry_run=dry_run)) is not None}
     if not dry_run:
         remove_abandoned()

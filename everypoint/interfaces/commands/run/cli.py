@@ -40,6 +40,7 @@ def register(subparsers: argparse._SubParsersAction) -> None:
     clean = subparsers.add_parser("clean", help="list and delete stored results that no results folder uses")
     clean.add_argument("results", nargs="?", metavar="RESULTS", help="results, or a store (default: as configured)")
     clean.add_argument("-n", "--dry-run", action="store_true", help="only list them")
+    clean.add_argument("--earlier", action="store_true", help="also the replaced models of earlier releases")
     clean.set_defaults(run=run_clean)
     _register_estimate(subparsers)
     _register_config(subparsers)
@@ -162,7 +163,7 @@ def run_clean(arguments: argparse.Namespace) -> None:
     from everypoint.interfaces.commands.run.clean import clean
 
     results = arguments.results or _base(None).get("results", "results")
-    print(clean(Path(results).expanduser(), dry_run=arguments.dry_run))
+    print(clean(Path(results).expanduser(), dry_run=arguments.dry_run, earlier=arguments.earlier))
 
 
 def run_estimate(arguments: argparse.Namespace) -> None:

@@ -82,8 +82,12 @@ class KeyedResult:
     def is_finished(self) -> bool:
         """Whether the folder has this result."""
         found = load_key(self.key_file)
-        has_key = found is not None and (found.digest, found.owner) == (self.key.digest, self.key.owner)
-        return has_key and bool(found and found.files) and all((self.folder / name).exists() for name in self.outputs)
+        has_outputs = all((self.folder / name).exists() for name in self.outputs)
+        return self.is_wanted(found) and bool(found and found.files) and has_outputs
+
+    def is_wanted(self, found: Key | None) -> bool:
+        """Whether a key file has this key, and the names of this video and preset."""
+        return found is not None and (found.digest, found.owner) == (self.key.digest, self.key.owner)
 
     def make(self, compute: Callable[[], None]) -> None:
         """Restore the result, or else call ``compute`` and record it. Of two jobs with one key, the second waits."""

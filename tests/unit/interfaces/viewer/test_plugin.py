@@ -18,14 +18,17 @@ from starlette.testclient import TestClient
 
 import everypoint
 from everypoint.__main__ import main
+from everypoint.base.track_arrays import TracksWithError
+from everypoint.config.load import parse_config
 from everypoint.data.points.queries_csv import Place
-from everypoint.interfaces.viewer.kept import identity
+from everypoint.interfaces.viewer.kept import Kept, identity
 from everypoint.interfaces.viewer.opened import Marked, Opened
 from everypoint.interfaces.viewer.python_code import python_text
 from everypoint.interfaces.viewer.server import make_server
 from everypoint.interfaces.viewer.tracking import improving
-from everypoint.interfaces.viewer.tracking.board import Board
+from everypoint.interfaces.viewer.tracking.board import Board, key_of
 from everypoint.interfaces.viewer.videos import find_videos, with_preset
+from everypoint.trackers.preview import Rank
 from tests.plugins import install_page
 from tests.unit.interfaces.viewer import made
 from tests.unit.interfaces.viewer.test_page_answers import at
@@ -87,6 +90,27 @@ def test_each_preset_has_its_own_cached_tracks(pan):
         video.track(POINTS[:count])
         video.tracks.close()
     assert [cached(preset)[1] for preset in (NAME, "chain", "quick")] == [1, 2, 0]
+
+
+def test_cached_tracks_depend_on_the_content_of_weights_and_frames(pan, tmp_path):
+    (weights := tmp_path / "resnet.safetensors").write_bytes(b"first")
+    config = parse_config({"overrides": {"quick": {"features": {"weights": str(weights)}}}}, "test")
+    rows = TracksWithError.empty(made.FRAMES, np.float32([[0, 1, 1]]))
+
+    def opened():
+        return Kept(["pan"], 1, lambda: config, lambda: [str(pan)])
+
+    def is_cached():
+        opened().load(found := Board(made.FRAMES))
+        return bool(found.final())
+
+    (board := Board(made.FRAMES)).write([key_of([Place(0, 1, 1, True)])], 0, rows, Rank.FINAL)
+    for path in (weights, next(pan.glob("*.png"))):
+        opened().keep_tracks(board)
+        path.touch()
+        assert is_cached()
+        path.write_bytes(path.read_bytes()[::-1])
+        assert not is_cached()
 
 
 def test_dense_is_still_by_quick(pan, monkeypatch):
