@@ -42,7 +42,7 @@ MODULES = (  # in the order of the help page
 )
 EVERYDAY = {  # with an example of each
     "run": "everypoint run clip.mp4",
-    "init": "everypoint init videos --chain raft && snakemake",
+    "init": "everypoint init videos --chain raft",
     "view": "everypoint view clip.mp4",
     "export": "everypoint export results/clip/tracks/quick/tracks.npz clip-nuke --format nuke",
     "evaluate": "everypoint evaluate results/clip/tracks/quick/tracks.npz clip.annotations.npz",

@@ -25,7 +25,6 @@ POINTS_PER_SWEEP = 256  # that pass a long video together, and share a checkpoin
 LIVE_POINTS_PER_PASS = 4096  # of `live` through a video; each takes 32 kB
 LARGE_PIXELS = 1_100_000  # of a frame, above which the flows of SINGLE_STEP_FRAMES exceed HELD_MB
 HELD_MB = 3300.0  # of flows in memory: all pairs of the default plan for 256 frames at 854x854
-CONTEXTS_HELD = 100  # frames with queries: RAFT's context takes half a second to make, and 3 MB at 854x480
 
 
 def longest_single_step(pixels: int) -> int:

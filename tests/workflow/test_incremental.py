@@ -69,7 +69,8 @@ def updated(workflow, stage: str, *extra: str) -> Run:
     """A dry run of a release in which a stage has a new version."""
     wrapper = workflow.folder / "raised.smk"
     wrapper.write_text(
-        f"from everypoint.pipeline.plan.plan import stage_module\n\nstage_module({stage!r}).VERSION += 1\n\n\n"
+        "from everypoint.pipeline.stages.framework.declaration import stage_module\n\n"
+        f"stage_module({stage!r}).VERSION += 1\n\n\n"
         f"include: {str(ROOT / 'Snakefile')!r}\n"
     )
     return workflow.finished("-n", *extra, "-s", str(wrapper), "all")

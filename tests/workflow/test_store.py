@@ -34,7 +34,9 @@ def update(work, *stages):
     lines = [f"stage_module({stage!r}).VERSION += 1" for stage in stages]
     work.snakefile = work.folder / "updated.smk"
     lines += [f"include: {str(ROOT / 'Snakefile')!r}", "workflow.default_target = 'all'", ""]
-    work.snakefile.write_text("\n".join(["from everypoint.pipeline.plan.plan import stage_module", *lines]))
+    work.snakefile.write_text(
+        "\n".join(["from everypoint.pipeline.stages.framework.declaration import stage_module", *lines])
+    )
 
 
 def expensive(run):

@@ -71,7 +71,7 @@ def prepare() -> None:
     for name in (*OTHERS, *(f"everypoint.{name}" for name in OURS)):
         importlib.import_module(name)
     sys.modules["snakemake.cli"].get_argument_parser()  # finds all plug-ins, which takes a third of planning
-    sys.modules["everypoint.pipeline.plan.plan"].stage_versions()  # imports all stages
+    sys.modules["everypoint.pipeline.stages.framework.registry"].all_stages()
     sys.modules["everypoint.config.presets"].load_preset("quick")  # builds the validators of the options
     sys.modules["PIL.Image"].preinit()
     cv2, numpy = sys.modules["cv2"], sys.modules["numpy"]

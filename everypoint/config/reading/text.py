@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import codecs
+import json
 from typing import NamedTuple
 
 from everypoint.errors import EverypointError
 
-_MARKS = {codecs.BOM_UTF8: "utf-8-sig", codecs.BOM_UTF16_LE: "utf-16", codecs.BOM_UTF16_BE: "utf-16"}
 _WORKBOOKS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")  # .xlsx, .ods and .numbers; .xls
 WESTERN = "windows-1252"  # what programs on Windows write that do not write Unicode
-_SEEN = 4096  # bytes that decide between the kinds of UTF-16 without a mark
 
 
 class Text(NamedTuple):
@@ -25,20 +23,10 @@ def decoded(data: bytes, name: str, error: type[EverypointError], form: str = "t
     if data.startswith(_WORKBOOKS):
         why = "it is a workbook or an archive, not text"
         raise error(f"{name} cannot be read", why, f"open it in its program and save it as {form}")
-    encoding = next((encoding for mark, encoding in _MARKS.items() if data.startswith(mark)), _unmarked(data))
+    encoding = json.detect_encoding(data)  # any kind of Unicode
     for known in dict.fromkeys((encoding, WESTERN if encoding == "utf-8" else encoding)):
         try:
             return Text(data.decode(known), known)
         except UnicodeDecodeError:
             continue
     raise error(f"{name} is not text in UTF-8", cure=f"save it again as {form}")
-
-
-def _unmarked(data: bytes) -> str:
-    """UTF-16 has a zero beside every Latin letter; everything else is tried as UTF-8."""
-    start = data[:_SEEN]
-    for first, encoding in ((1, "utf-16-le"), (0, "utf-16-be")):
-        half = start[first::2]
-        if len(half) > 1 and half.count(0) > len(half) / 2:
-            return encoding
-    return "utf-8"

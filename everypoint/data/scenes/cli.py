@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import argparse
 import re
+from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
 from everypoint.base.host import system
 from everypoint.errors import InputError, some
@@ -20,83 +22,72 @@ NAMES = (
 )  # the keys of PRESETS and THIN, whose modules would import OpenCV
 
 
+COUNTS = {  # the meaning and the least value of each whole number that a renderer may take
+    "sequences": ("number of videos", 1),
+    "frames": ("frames per video", 2),
+    "points": ("annotated points per video", 1),
+    "heads": ("heads per video", 1),
+    "seed": ("seed of textures and points", 0),
+}
+
+
 def register(subparsers: argparse._SubParsersAction) -> None:
     """Add the commands of this package."""
-    _register_data_sets(subparsers)
-    parser = subparsers.add_parser(
-        "render-scene",
-        help="render a scene with exact ground truth",
-        description="Write OUT/NAME/00000.png, ... and OUT/NAME.annotations.npz (points, occluded). "
-        "Equal arguments give equal files.",
-    )
-    parser.add_argument("name", metavar="NAME", help=f"one of {', '.join(NAMES)}")
-    parser.add_argument("out", type=Path, metavar="OUT", help="folder to write to, for example videos/")
-    parser.add_argument("--size", default="256x256", metavar="HxW", help="frame size (default 256x256)")
-    parser.add_argument("--frames", type=int, default=24, help="number of frames (default 24)")
-    parser.add_argument("--seed", type=int, default=0, help="seed of textures and annotated points (default 0)")
-    parser.add_argument("--points", type=int, default=64, help="number of annotated points (default 64)")
-    parser.set_defaults(run=run)
+    odyssey = _add(subparsers, "render-odyssey", run_odyssey, "160x128", sequences=6, frames=48, points=512)
+    odyssey.add_argument("--layout", choices=("v1.2", "v1.0"), default="v1.2", help="its release (default v1.2)")
+    heads = _add(subparsers, "render-heads", run_heads, "192x320", sequences=1, frames=140, heads=8)
+    scene = _add(subparsers, "render-scene", run, "256x256", frames=24, points=64)
+    scene.add_argument("name", metavar="NAME", help=f"one of {', '.join(NAMES)}")
+    for parser in (odyssey, heads, scene):
+        parser.add_argument("out", type=Path, metavar="OUT", help="folder to write to")
 
 
-def _register_data_sets(subparsers: argparse._SubParsersAction) -> None:
-    odyssey = subparsers.add_parser(
-        "render-odyssey",
-        help="render a small data set in the format of PointOdyssey",
-        description="Write OUT/{train,val,test}/SEQUENCE/ with pictures, masks and anno.npz. "
-        "Equal arguments give equal files.",
-    )
-    odyssey.add_argument("out", type=Path, metavar="OUT", help="folder to write to")
-    odyssey.add_argument("--sequences", type=int, default=6, help="total number of sequences (default 6)")
-    odyssey.add_argument("--frames", type=int, default=48, help="frames per sequence (default 48)")
-    odyssey.add_argument("--size", default="160x128", metavar="HxW", help="frame size (default 160x128)")
-    odyssey.add_argument("--points", type=int, default=512, help="tracks per sequence (default 512)")
-    odyssey.add_argument("--seed", type=int, default=0, help="seed of the first sequence (default 0)")
-    odyssey.add_argument(
-        "--layout", choices=("v1.2", "v1.0"), default="v1.2", help="release whose format to use (default v1.2)"
-    )
-    odyssey.set_defaults(run=run_odyssey)
+def _add(subparsers: Any, name: str, command: Callable[..., None], size: str, **counts: int) -> argparse.ArgumentParser:
+    """Add a renderer with its default size and ``COUNTS``. The docstring of its ``command`` is the help."""
+    parser = subparsers.add_parser(name, help=str(command.__doc__).splitlines()[0], description=command.__doc__)
+    parser.add_argument("--size", default=size, metavar="HxW", help=f"frame size (default {size})")
+    for option, default in (counts | {"seed": 0}).items():
+        parser.add_argument(f"--{option}", type=int, default=default, help=f"{COUNTS[option][0]} (default {default})")
+    parser.set_defaults(run=command)
+    return parser
 
-    heads = subparsers.add_parser(
-        "render-heads",
-        help="render a small data set in the format of HT21 (CroHD)",
-        description="Write OUT/HT21/train/HT21-01/ ... with img1/ and gt/gt.txt. Equal arguments give equal files.",
-    )
-    heads.add_argument("out", type=Path, metavar="OUT", help="folder to write to")
-    heads.add_argument("--sequences", type=int, default=1, help="number of videos (default 1)")
-    heads.add_argument("--frames", type=int, default=140, help="frames per video (default 140)")
-    heads.add_argument("--size", default="192x320", metavar="HxW", help="frame size (default 192x320)")
-    heads.add_argument("--heads", type=int, default=8, help="heads per video (default 8)")
-    heads.add_argument("--seed", type=int, default=0, help="seed of the first video (default 0)")
-    heads.set_defaults(run=run_heads)
+
+def _checked(arguments: argparse.Namespace) -> dict[str, Any]:
+    """The size and the ``COUNTS`` of a command. Raises :class:`InputError` if one is out of range."""
+    counts = {option: value for option, value in vars(arguments).items() if option in COUNTS}
+    for option, value in counts.items():
+        if value < COUNTS[option][1]:
+            raise InputError(f"--{option} must be {COUNTS[option][1]} or more, not {value}")
+    return counts | {"size": frame_size(arguments.size, *SIDES)}
 
 
 def run_odyssey(arguments: argparse.Namespace) -> None:
-    """Write the data set. Raises :class:`everypoint.errors.InputError` for invalid arguments."""
+    """Render a small data set in the format of PointOdyssey.
+
+    It writes OUT/{train,val,test}/SEQUENCE/ with pictures, masks and anno.npz.
+    """
     from everypoint.data.scenes.odyssey import write_odyssey
 
-    written = write_odyssey(
-        arguments.out,
-        arguments.sequences,
-        arguments.frames,
-        frame_size(arguments.size, *SIDES),
-        points=arguments.points,
-        seed=_at_least(arguments.seed, 0, "--seed"),
-        layout=arguments.layout,
-    )
+    written = write_odyssey(arguments.out, layout=arguments.layout, **_checked(arguments))
     print(f"{arguments.out}: " + ", ".join(f"{len(names)} {split}" for split, names in written.items()))
 
 
 def run_heads(arguments: argparse.Namespace) -> None:
-    """Write the data set. Raises :class:`everypoint.errors.InputError` for invalid arguments."""
+    """Render a small data set in the format of HT21 (CroHD).
+
+    It writes OUT/HT21/train/HT21-01/ and so on, with img1/ and gt/gt.txt.
+    """
     from everypoint.data.scenes.heads import write_heads
 
-    seed, size = _at_least(arguments.seed, 0, "--seed"), frame_size(arguments.size, *SIDES)
-    write_heads(arguments.out, arguments.sequences, arguments.frames, size, heads=arguments.heads, seed=seed)
+    write_heads(arguments.out, **_checked(arguments))
     print(f"{arguments.out / 'HT21'}: {arguments.sequences} videos of {arguments.frames} frames")
 
 
 def run(arguments: argparse.Namespace) -> None:
-    """Render and write a scene. Raises :class:`everypoint.errors.EverypointError` for invalid arguments."""
+    """Render a scene with exact ground truth.
+
+    It writes OUT/NAME/00000.png and so on, and OUT/NAME.annotations.npz.
+    """
     import numpy as np
 
     from everypoint.base.artifacts import atomic
@@ -105,8 +96,8 @@ def run(arguments: argparse.Namespace) -> None:
     from everypoint.data.scenes.truth import annotations
 
     name = arguments.name.replace("-", "_")
-    scene = preset(name, frame_size(arguments.size, *SIDES), arguments.frames, _at_least(arguments.seed, 0, "--seed"))
-    points, occluded = annotations(scene, _at_least(arguments.points, 1, "--points"), arguments.seed)
+    scene = preset(name, _checked(arguments)["size"], arguments.frames, arguments.seed)
+    points, occluded = annotations(scene, arguments.points, arguments.seed)
     files = {arguments.out / name / f"{t:05d}.png": encoded(picture, ".png") for t, picture in enumerate(render(scene))}
     _refuse_others(arguments.out / name, {path.name for path in files})
     for path, data in files.items():
@@ -136,9 +127,3 @@ def frame_size(text: str, least: int = 1, most: int = 10**9) -> tuple[int, int]:
         what = f"--size {text} is too {'small' if min(size) < least else 'large'}"
         raise InputError(what, cure=f"use sides from {least} to {most} pixels")
     return size
-
-
-def _at_least(value: int, least: int, option: str) -> int:
-    if value < least:
-        raise InputError(f"{option} must be {least} or more, not {value}")
-    return value

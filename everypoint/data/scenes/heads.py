@@ -17,7 +17,6 @@ from everypoint.data.scenes.scene import Layer, Scene, at
 from everypoint.data.scenes.shapes import Disc, Plane
 from everypoint.data.scenes.textures import make_texture
 from everypoint.data.scenes.truth import project
-from everypoint.errors import InputError
 
 WALL = 4.0  # distance of the wall from the camera
 RADIUS = 0.09  # of each head
@@ -28,12 +27,8 @@ def write_heads(
 ) -> None:
     """Render ``sequences`` videos with ``heads`` discs each into ``root``. Equal arguments give equal files.
 
-    Every third head has no rows in a sixth of the frames, as if it had left. Hidden heads have visibility 0. Raises
-    :class:`InputError` unless there are at least one sequence, one head and two frames.
+    Every third head has no rows in a sixth of the frames, as if it had left. Hidden heads have visibility 0.
     """
-    if sequences < 1 or frames < 2 or heads < 1:
-        what = f"cannot render {sequences} sequences of {frames} frames with {heads} heads"
-        raise InputError(what, cure="use at least 1 sequence, 2 frames and 1 head")
     for n in range(sequences):
         scene = head_scene(frames, size, heads, seed + n)
         folder = Path(root) / "HT21" / "train" / f"HT21-{n + 1:02d}"

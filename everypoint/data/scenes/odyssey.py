@@ -16,7 +16,6 @@ from everypoint.data.scenes.presets import PRESETS, preset
 from everypoint.data.scenes.render import encoded, render
 from everypoint.data.scenes.scene import Scene, surface_at
 from everypoint.data.scenes.truth import ground_truth, pixel_centres, sample_points
-from everypoint.errors import InputError
 from everypoint.geometry import raster_to_index
 
 SPLITS = ("train", "val", "test")
@@ -47,15 +46,7 @@ def write_odyssey(
         seed: seed of the first sequence.
         layout: the release whose format is used. ``v1.0`` has ``visibilities`` (0 hidden, 1 visible, 2 invalid) instead
             of ``visibs`` and ``valids``.
-
-    Raises:
-        InputError: there is less than one sequence, two frames, one point or 16 pixels per side.
     """
-    if sequences < 1 or frames < 2 or points < 1 or min(size) < 16:
-        raise InputError(
-            f"cannot render {sequences} sequences of {frames} frames at {size[0]}x{size[1]} with {points} points",
-            cure="use at least 1 sequence, 2 frames, 16 pixels per side and 1 point",
-        )
     split_of = _splits(sequences)
     names = list(PRESETS)
     written: dict[str, list[str]] = {split: [] for split in SPLITS}

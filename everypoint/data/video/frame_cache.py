@@ -32,18 +32,16 @@ class FrameCache(FrameArray):
         meta: describes the frames.
         source: gives them; None if all are there already.
         memory: uint8 [capacity, H, W, 3]. If it has space for all frames, frame t lies at ``memory[t]``.
-        filled: number of frames at the start of ``memory`` that are there already.
     """
 
-    def __init__(self, meta: VideoMeta, source: Seekable | None, memory: np.ndarray, filled: int = 0) -> None:
+    def __init__(self, meta: VideoMeta, source: Seekable | None, memory: np.ndarray) -> None:
         self.meta, self.shape, count = meta, (meta.frames, *meta.size, 3), meta.frames
         self._source, self._count, self.memory = source, count, memory
         self.whole = len(memory) >= count  # whether all frames fit
         self._chunk = count if self.whole else max(1, min(CHUNK, len(memory) // 8))
-        self._places = {n: n * self._chunk for n in range(filled // self._chunk)}  # chunk -> place, last used last
+        self._places = {} if source else {0: 0}  # chunk -> place, last used last
         self._free = list(range(len(self._places) * self._chunk, len(memory) - self._chunk + 1, self._chunk))[::-1]
-        self._here = np.zeros(count, bool)
-        self._here[: len(self._places) * self._chunk] = True
+        self._here = np.full(count, source is None)
         self._look = 0
         self._paused_until = 0.0
         self._awaited: list[int] = []

@@ -16,7 +16,7 @@ def open_frames(video: Video) -> FrameCache:
         folder = video.results / "frames"
         if stored_with_meta(folder):  # their hash is not checked, since that takes longer than people wait
             stored = load_frames(folder, verify=False)
-            frames = FrameCache(load_meta(folder), None, stored, filled=len(stored))
+            frames = FrameCache(load_meta(folder), None, stored)
         else:
             frames = _streamed(video, load_meta(folder))
         if frames.meta.assumed_rate is None:  # of an earlier release

@@ -138,8 +138,3 @@ def runtime_of(config: Any) -> dict[str, Any]:
 def expanded(folder: str | None) -> str | None:
     """A folder with the user's home in place of ``~``."""
     return os.path.expanduser(folder) if folder else None
-
-
-def stage_versions() -> dict[str, int]:
-    """The version of every stage, by rule."""
-    return {name: stage_module(name).VERSION for name in STAGES}

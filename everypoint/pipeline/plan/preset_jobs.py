@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 from everypoint.base.artifacts.folder import fingerprint_of
@@ -22,6 +23,7 @@ from everypoint.config.presets import changed_preset
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.user import Config
 from everypoint.config.variants import Run, preset_of
+from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import ConfigError, nearest
 from everypoint.pipeline.stages.framework.declaration import Step, stage_named
 from everypoint.pipeline.stages.framework.job import Job, Recipe
@@ -42,7 +44,8 @@ def jobs_of(name: str, preset: Preset) -> list[Job]:
 
 def tracker_key(config: Config, name: str) -> str:
     """The key of a preset's tracks without a video and its files: their versions, options, weights and plug-ins."""
-    step = Step(stage_named("tracks"), Video(config, "", None), Recipe(jobs_of(name, preset_of(config, name))))
+    any_video = Video(config, "", Entry("", "video", Path()))
+    step = Step(stage_named("tracks"), any_video, Recipe(jobs_of(name, preset_of(config, name))))
     return Keys(frames=Key(""), objects="", reads_clips=False).of(step).digest
 
 

@@ -9,7 +9,6 @@ from pathlib import Path
 from everypoint.base.host import system
 
 FOLDER = ".damaged"
-FREEING = "`everypoint clean` frees that space"
 
 
 def set_aside_damaged(path: Path, known_as: Path | None = None) -> Path:

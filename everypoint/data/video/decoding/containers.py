@@ -21,14 +21,13 @@ class Container(NamedTuple):
     name: str  # in messages
     start: bytes  # a regular expression for the first bytes
     demuxer: str  # ffmpeg's name
-    formats: str = ""  # all names of the demuxer, if it has several
 
 
 CONTAINERS = {
     item.name: item
     for item in (
-        Container("mp4/mov", rb".{4}(ftyp|moov|mdat|free|skip|wide|pnot)", "mov", "mov,mp4,m4a,3gp,3g2,mj2"),
-        Container("matroska/webm", rb"\x1aE\xdf\xa3", "matroska", "matroska,webm"),
+        Container("mp4/mov", rb".{4}(ftyp|moov|mdat|free|skip|wide|pnot)", "mov"),
+        Container("matroska/webm", rb"\x1aE\xdf\xa3", "matroska"),
         Container("avi", rb"RIFF.{4}AVI ", "avi"),
         Container("gif", rb"GIF8[79]a", "gif"),
         Container("mpeg-ts", rb".{0,203}?(G.{187}){4}G", "mpegts"),

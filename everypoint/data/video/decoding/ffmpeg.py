@@ -134,9 +134,9 @@ def header_of(path: Path, member: str = "") -> Stream:
 
 def input_of(path: Path, container: str, span: range | None = None, number: int | None = None) -> Input:
     """How FFmpeg opens a file of ours: as this container, and nothing else."""
-    _, _, demuxer, formats = CONTAINERS[container]
+    demuxer = CONTAINERS[container].demuxer
     protocols, part = ("file,subfile", f"subfile,,start,{span.start},end,{span.stop},,:") if span else ("file", "")
-    options = {"protocol_whitelist": protocols, "format_whitelist": formats or demuxer, "max_pixels": str(MAX_PIXELS)}
+    options = {"protocol_whitelist": protocols, "format_whitelist": demuxer, "max_pixels": str(MAX_PIXELS)}
     return Input(f"{part}file:{os.path.abspath(path)}", demuxer, options, number)
 
 

@@ -24,11 +24,6 @@ def _depth(stage: Stage) -> int:
     return 1 + max((_depth(stage_named(path.partition("/")[0])) for path in stage.inputs.values()), default=0)
 
 
-def stages_with(role: Role) -> tuple[str, ...]:
-    """The names of the stages that have a role."""
-    return tuple(name for name, stage in all_stages().items() if stage.role is role)
-
-
 def wanted_steps(video: Video, recipes: Iterable[Recipe]) -> Iterator[Step]:
     """The steps that a run asks for: those of the video, then those of each preset. Their inputs lead to the rest."""
     for recipe in (None, *recipes):

@@ -44,7 +44,7 @@ def test_files_are_the_scene(tmp_path, capsys):
         (("occluder", "--size", "4097x16"), "--size 4097x16 is too large"),
         (("occluder", "--size", "3x3"), "--size 3x3 is too small; use sides from 16 to 4096 pixels."),
         (("occluder", "--size", "0x64"), "--size 0x64 is too small"),
-        (("occluder", "--frames", "0"), "0 frames"),
+        (("occluder", "--frames", "0"), "--frames must be 2 or more, not 0"),
         (("occluder", "--points", "0"), "--points must be 1 or more, not 0"),
         (("occluder", "--seed", "-1"), "--seed must be 0 or more, not -1"),
     ],

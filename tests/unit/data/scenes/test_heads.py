@@ -9,7 +9,6 @@ import numpy as np
 import pytest
 
 from everypoint.data.scenes import heads
-from everypoint.errors import InputError
 from tests.unit.data.scenes.layers import surfaces
 
 FRAMES, SIZE, HEADS = 12, (96, 160), 6
@@ -64,8 +63,3 @@ def test_files(tmp_path):
     folder = tmp_path / "HT21" / "train" / "HT21-01"
     assert sorted(path.name for path in (folder / "img1").iterdir()) == [f"{n:06d}.jpg" for n in (1, 2, 3)]
     assert len(rows_of((folder / "gt" / "gt.txt").read_text())) == 6
-
-
-def test_impossible_data_sets_are_refused(tmp_path):
-    with pytest.raises(InputError, match="with 0 heads"):
-        heads.write_heads(tmp_path, 1, 3, (24, 32), heads=0)

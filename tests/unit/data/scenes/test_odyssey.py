@@ -10,7 +10,6 @@ from everypoint.base.artifacts import atomic
 from everypoint.data.scenes import odyssey
 from everypoint.data.scenes.presets import preset
 from everypoint.data.scenes.truth import ground_truth, sample_points
-from everypoint.errors import InputError
 
 pytestmark = pytest.mark.slow
 
@@ -78,8 +77,3 @@ def test_equal_arguments_give_equal_files(tmp_path):
     assert len(files) == 2 * 2 + 1
     for file in files:
         assert (tmp_path / "one" / file).read_bytes() == (tmp_path / "two" / file).read_bytes()
-
-
-def test_impossible_data_sets_are_refused(tmp_path):
-    with pytest.raises(InputError, match="0 sequences of 5 frames"):
-        odyssey.write_odyssey(tmp_path, 0, 5, SIZE)

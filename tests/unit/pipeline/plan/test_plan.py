@@ -13,7 +13,8 @@ import pytest
 from everypoint.base.artifacts import atomic
 from everypoint.errors import ConfigError, InputError
 from everypoint.pipeline.plan.make import make_plan
-from everypoint.pipeline.plan.plan import STAGES, stage_versions
+from everypoint.pipeline.plan.plan import STAGES
+from everypoint.pipeline.stages.framework.declaration import stage_module
 
 
 def of(video: str, preset: str = "chain", key: str = "") -> SimpleNamespace:
@@ -269,14 +270,13 @@ def test_runtime_names_the_assets_folder(videos):
 
 
 def test_every_stage_has_a_version():
-    assert set(stage_versions()) == set(STAGES)
-    assert all(isinstance(version, int) and version > 0 for version in stage_versions().values())
+    assert all(stage_module(name).VERSION > 0 for name in STAGES)
 
 
 @pytest.mark.slow
 def test_planning_imports_nothing_heavy():
     code = (
-        "import sys; from everypoint.pipeline.plan.plan import stage_versions; stage_versions();"
+        "import sys; import everypoint.pipeline.plan.plan;"
         "print([name for name in ('torch', 'cv2', 'matplotlib', 'jinja2', 'scipy') if name in sys.modules])"
     )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
