@@ -16,7 +16,8 @@ results: results
 store: null
 # Presets and variants to run on every video. docs/methods.md compares them.
 methods: [quick]
-# Device of networks and optimisers. auto: the GPU, if there is one.
+# Device of networks and optimisers. auto: a GPU if there is one, but on a cluster only for the jobs
+# that would keep it busy.
 device: auto
 # Seed of every random draw.
 seed: 0

@@ -59,7 +59,9 @@ class Config(Options):
         ("quick",), description="Presets and variants to run on every video. docs/methods.md compares them."
     )
     device: Literal["auto", "cpu", "cuda"] = Field(
-        "auto", description="Device of networks and optimisers. auto: the GPU, if there is one."
+        "auto",
+        description="Device of networks and optimisers. auto: a GPU if there is one, but on a cluster only for the "
+        "jobs that would keep it busy.",
     )
     seed: Seed = Field(0, description="Seed of every random draw.")
     seeds: Distinct[Seed] | None = Field(

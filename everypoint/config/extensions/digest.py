@@ -1,4 +1,4 @@
-"""A digest of a plug-in's source code, without comments, docstrings, layout and definitions that it never uses."""
+"""A digest of a plug-in's code and data files, without comments, layout and definitions that it never uses."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import ast
 import functools
 import hashlib
 import importlib.util
-from collections.abc import Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator
 
 from everypoint.config.extensions.package_files import PackageFiles, ProjectFiles
 
@@ -48,7 +48,8 @@ def _digest(package: _Package, name: str, start: set[Reference]) -> str:
                 pending.update(package.references(owner, statement))
     modules = sorted({owner for owner, _ in seen})
     code = [ast.unparse(one) for owner in modules for one in package.statements(owner) if one in statements]
-    return hashlib.sha256(ascii([name, sorted(seen), code]).encode()).hexdigest()[:12]
+    data = sorted({digest for owner in modules for digest in package.data_digests(owner, statements)})
+    return hashlib.sha256(ascii([name, sorted(seen), code, *data]).encode()).hexdigest()[:12]
 
 
 def _defined_names(statement: ast.stmt) -> set[str]:
@@ -78,6 +79,14 @@ class _Package:
         if module not in self._parsed:
             self._parsed[module] = _parse(file.read_bytes()) if (file := self._files.file(module)) else []
         return self._parsed[module]
+
+    def data_digests(self, module: str, used: Container[ast.stmt]) -> Iterator[str]:
+        """The hashes of the data files that the ``used`` statements of a module name in string literals."""
+        nodes = (node for statement in self.statements(module) if statement in used for node in ast.walk(statement))
+        for text in {node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)}:
+            for path in self._files.data_files(module, text):
+                with open(path, "rb") as file:
+                    yield hashlib.file_digest(file, "sha256").hexdigest()
 
     def references(self, module: str, statement: ast.stmt) -> Iterator[Reference]:
         """All names that a statement may read or import."""

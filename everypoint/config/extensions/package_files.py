@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import functools
+import os
 import sys
 from importlib.metadata import distributions
 from pathlib import Path
 
 INSTALLED = frozenset({"site-packages", "dist-packages"})
+DATA_SUFFIXES = (".json", ".yaml", ".yml", ".toml", ".npy", ".npz", ".pt", ".pth", ".ckpt", ".safetensors", ".onnx")
 
 
 class PackageFiles:
@@ -32,6 +34,10 @@ class PackageFiles:
         """The modules that a dynamic import with this text in its argument may load. This class follows none."""
         return []
 
+    def data_files(self, module: str, text: str) -> list[Path]:
+        """The data files that a text in a module's code may name. This class counts none."""
+        return []
+
 
 class ProjectFiles(PackageFiles):
     """Also the other packages of its project: those that were installed with it, or that lie beside it in a checkout.
@@ -51,6 +57,13 @@ class ProjectFiles(PackageFiles):
         paths = (file.relative_to(self._root).with_suffix("") for file in (self._root / top).rglob("*.py"))
         names = {top, *(".".join(path.parts).removesuffix(".__init__") for path in paths)}
         return list(filter(self.file, names))
+
+    def data_files(self, module: str, text: str) -> list[Path]:
+        """The files of weights or settings that have this path, beside the module or in a folder beside it."""
+        if (source := self.file(module)) is None or not text.endswith(DATA_SUFFIXES):
+            return []
+        folders = [source.parent, *source.parent.glob("[!._]*/")]
+        return [path for folder in folders if os.path.isfile(path := folder / text)]
 
     @functools.cached_property
     def _search_path(self) -> list[Path]:

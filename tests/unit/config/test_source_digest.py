@@ -53,6 +53,21 @@ def test_the_import_of_a_module_also_reaches_its_package(tmp_path, monkeypatch):
     assert len(digests) == 2
 
 
+@pytest.mark.parametrize(
+    ("edited", "counts"), [("a.json", True), ("data/b.npy", True), ("c.json", False), ("d.log", False)]
+)
+def test_the_data_files_that_the_code_names_count(edited, counts, tmp_path, monkeypatch):
+    code = 'def track():\n    return HERE / "a.json", HERE / "data" / "b.npy", HERE / "d.log"\nUNUSED = "c.json"\n'
+    (tmp_path / "probe.py").write_text(code)
+    (tmp_path / "data").mkdir()
+    monkeypatch.setitem(sys.modules, "probe", SimpleNamespace(__file__=str(tmp_path / "probe.py")))
+    digests = set()
+    for content in ("1", "2"):
+        (tmp_path / edited).write_text(content)
+        digests.add(source_digest("probe", "track"))
+    assert len(digests) == 1 + counts
+
+
 IMPORTS = {
     "from nets.model import SPEED": True,
     "from model import SPEED": True,  # by sys.path
