@@ -94,7 +94,7 @@ def changed(preset, path):
                 return other
         except ConfigError:
             continue
-    refused_by_some_presets = "max_seconds", "early_stop", "long_tracks"
+    refused_by_some_presets = "max_seconds", "early_stop", "long_tracks", "refine"
     assert name in refused_by_some_presets, f"this test knows no other value of {path}"
     return None
 
