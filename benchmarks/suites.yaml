@@ -12,6 +12,9 @@ trackers:
   omnimotion-fast: {preset: omnimotion-fast}
   brief-motion-model: {preset: motion-model, options: {optimize: {steps: 300}}}
   omnimotion-raft: {preset: omnimotion-raft}
+  raft-without-resnet:
+    preset: omnimotion-raft
+    options: {long_tracks: {features: null}}
   chained-raft:
     preset: chain
     options: {flow: {kind: raft, iterations: 8}}
@@ -88,7 +91,7 @@ suites:
   raft:
     by_name: true
     clips: [*whole]
-    trackers: [chained-raft, chained-refined-raft, omnimotion-raft]
+    trackers: [chained-raft, chained-refined-raft, raft-without-resnet, omnimotion-raft]
 
 scripts:
   ablation: {command: accuracy/ablation.py, trackers: [quick]}

@@ -32,7 +32,7 @@ short:
 
 raft:
   suite: raft
-  columns: [*india, *judo, *camel, *bmx]
+  columns: [*aj, *india, *judo, *camel, *bmx, *time]
 
 robots:
   suite: robots

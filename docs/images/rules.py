@@ -8,7 +8,7 @@ from pathlib import Path
 
 from tests.workflow.conftest import add_scene
 
-LEFT_OUT = {"all", "overlay", "pseudo_depth"}  # which only serve the report
+LEFT_OUT = {"default", "overlay", "pseudo_depth"}  # which only serve the report
 METHODS = {"flow": "RAFT", "features": "DINOv2", "filter": "cycle, appearance", "optimize": "OmniMotion"}
 METHODS |= {"evaluate": "TAP-Vid"}
 STYLE = """rankdir=LR; bgcolor=transparent; ranksep=0.22; nodesep=0.15; pad=0.05

@@ -2,7 +2,7 @@
 # On one machine, the Snakefile adds limits: all its cores, its memory, and one GPU job at a time (--resources gpu=N).
 keep-going: true # a video that fails never stops the others
 rerun-incomplete: true # what a killed run left behind is made again
-rerun-triggers: [mtime] # keys decide what runs again, see docs/reruns.md
+rerun-triggers: [mtime, params, input] # for the training of PIPs++; keys decide for all else, see docs/reruns.md
 max-checksum-file-size: 0
 scheduler: greedy # the ILP solver is slow for thousands of jobs, and fails if the path of TMPDIR has a space
 nolock: true # a killed run would leave the lock behind; the Snakefile holds one that ends with the process

@@ -31,7 +31,7 @@ latency-wait: 60 # s for files to show up on a network file system
 nolock: true
 
 # --- as in profiles/default
-rerun-triggers: [mtime]
+rerun-triggers: [mtime, params, input]
 max-checksum-file-size: 0
 scheduler: greedy # the ILP solver is slow for thousands of jobs, and fails if the path of TMPDIR has a space
 shared-fs-usage: [persistence, input-output, software-deployment, software-deployment-cache, sources, storage-local-copies]

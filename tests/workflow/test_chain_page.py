@@ -115,8 +115,16 @@ def test_another_threshold_repeats_no_flow(project):
     again = set(typed(project, AFTER_A_CHANGE).rules)
     assert {"filter", "long_tracks", "optimize", "evaluate"} <= again
     assert not {"flow", "features", "frames"} & again
+    configure(project, {"overrides": {"omnimotion-raft": {"matches": {"appearance_threshold": 0.97}}}})
+    assert "flow" not in typed(project, AFTER_A_CHANGE).rules
     assert rejected(project)[-1] > before
     assert typed(project, OWN_RULE).rules == ["visibility"]
+
+
+def test_a_current_result_that_is_named_as_a_target_stays(project):
+    configure(project, CHANGE)
+    assert "restore_tracks" in typed(project, ["snakemake"]).rules
+    assert typed(project, ["snakemake results/clip/tracks/omnimotion-raft/tracks.npz"]).jobs == []
 
 
 def test_variants_share_their_flows_and_end_in_a_table(project):

@@ -67,16 +67,22 @@ def rejected_by_gap(videos: Sequence[VideoReport], runs: Runs, slots: Slots) -> 
     """
     found: dict[str, list[Series]] = {check: [] for check in CHECKS}
     for method, own in runs.items():
-        filters = [of.filter_stats for video in videos for run in own if (of := video.results.get(run))]
+        results = [video.results[run] for video in videos for run in own if run in video.results]
         by_gap: dict[int, list[Mapping[str, float]]] = {}
-        for gap, shares in (item for of in filters if of for item in of.get("by_gap", {}).items()):
-            passed = shares["kept"] + shares.get("appearance_vetoed", 0)
-            by_gap.setdefault(int(gap), []).append({"cycle_rejected": max(0, 1 - passed)} | shares)
-        gaps = sorted(by_gap)
-        for check, key in CHECKS.items() if gaps else ():
-            means = [100 * fmean(shares.get(key, 0) for shares in by_gap[gap]) for gap in gaps]
-            found[check].append(Series(method, gaps, means, slots[method]))
+        for result in results:
+            for gap, shares in (result.filter_stats or {}).get("by_gap", {}).items():
+                by_gap.setdefault(int(gap), []).append(_with_cycle_share(shares))
+        if gaps := sorted(by_gap):
+            for check, key in CHECKS.items():
+                means = [100 * fmean(shares.get(key, 0) for shares in by_gap[gap]) for gap in gaps]
+                found[check].append(Series(method, gaps, means, slots[method]))
     return found
+
+
+def _with_cycle_share(shares: Mapping[str, float]) -> Mapping[str, float]:
+    """The filter of the published models notes only what it kept, and what the appearance check rejected."""
+    passed = shares["kept"] + shares.get("appearance_vetoed", 0)
+    return {"cycle_rejected": max(0, 1 - passed), **shares}
 
 
 def filter_charts(videos: Sequence[VideoReport], runs: Runs, slots: Slots) -> Markup:

@@ -132,6 +132,29 @@ def status(video: VideoReport) -> str:
     return "warning" if video.all_warnings else "ok"
 
 
+def _accuracy_tile(
+    videos: Sequence[VideoReport], means: Means, runs: Mapping[str, Sequence[str]]
+) -> tuple[str, str, str] | None:
+    """The Average Jaccard of the best preset in the first query mode, and what it was measured on."""
+    mode, group = next(iter(means.items()))
+    jaccards = {preset: mean.values.get("average_jaccard") for preset, mean in group.items()}
+    known = {preset: value for preset, value in jaccards.items() if value is not None}
+    if not known:
+        return None
+    best = max(known, key=known.__getitem__)
+    scored = group[best].videos
+    label = "accuracy (average Jaccard)"
+    if rendered := sum(video.rendered for video in videos if video.name in scored):
+        label += ", partly" if rendered < len(scored) else ""
+        label += " on rendered scenes" if rendered > 1 else " on a rendered scene"
+    where = f"on “{scored[0]}”" if len(scored) == 1 else f"mean of {len(scored)} videos with ground truth"
+    if len(runs[best]) > 1:
+        where += f", mean of {len(runs[best])} seeds"
+    preset = f"highest: preset “{best}”" if len(known) > 1 else f"preset “{best}”"
+    queries = {"strided": "queries every few frames", "first": "queries where points appear"}.get(mode, mode)
+    return f"{100 * known[best]:.1f} %", label, f"{where}; {preset}, {queries}"
+
+
 def facts(
     videos: Sequence[VideoReport], presets: Sequence[str], means: Means, runs: Mapping[str, Sequence[str]]
 ) -> list[tuple[str, str, str]]:
@@ -141,22 +164,8 @@ def facts(
     remark = ", ".join(text for n, text in ((failed, f"{failed} failed"), (warned, f"{warned} with warnings")) if n)
     tiles = [(str(len(videos)), "video" if len(videos) == 1 else "videos", remark)]
     tiles.append((str(len(presets)), "preset" if len(presets) == 1 else "presets", ", ".join(presets)))
-    if means:
-        mode, group = next(iter(means.items()))
-        jaccards = {preset: mean.values.get("average_jaccard") for preset, mean in group.items()}
-        known = {preset: value for preset, value in jaccards.items() if value is not None}
-        if known:
-            best = max(known, key=known.__getitem__)
-            queries = {"strided": "queries every few frames", "first": "queries where points appear"}.get(mode, mode)
-            scored = group[best].videos
-            where = f"on “{scored[0]}”" if len(scored) == 1 else f"mean of {len(scored)} videos with ground truth"
-            where += f", mean of {len(runs[best])} seeds" * (len(runs[best]) > 1)
-            remark = f"{where}; {'highest: ' * (len(known) > 1)}preset “{best}”, {queries}"
-            rendered = sum(video.rendered for video in videos if video.name in scored)
-            scenes = ", partly" * (rendered < len(scored)) + (
-                " on rendered scenes" if rendered > 1 else " on a rendered scene"
-            )
-            tiles.append((f"{100 * known[best]:.1f} %", f"accuracy (average Jaccard){scenes * bool(rendered)}", remark))
+    if means and (tile := _accuracy_tile(videos, means, runs)):
+        tiles.append(tile)
     seconds = sum(stage.seconds for video in videos for stage in video.stages)
     if seconds:
         peak = max((stage.max_rss_mb or 0.0 for video in videos for stage in video.stages), default=0.0)

@@ -94,7 +94,10 @@ class _Grid:
 
 
 def _misfit(first: np.ndarray, second: np.ndarray, flow: np.ndarray) -> np.ndarray:
-    """The mean difference [h, w] of two grey images along a flow, around each pixel. Outside the frame it is usual."""
+    """The mean difference [h, w] of two grey images along a flow, around each pixel.
+
+    A pixel that the flow carries out of the frame counts with the mean of the others.
+    """
     places = flow + np.indices(first.shape, np.float32)[::-1].transpose(1, 2, 0)
     apart = cv2.absdiff(first, cv2.remap(second, places, None, cv2.INTER_LINEAR)).astype(np.float32)
     inside = inside_index(places, *first.shape)

@@ -54,6 +54,8 @@ MOST_SHARDS = 1024
 SWEEPS = 6  # of a walk and its refinement over all flows; flows that were dropped are computed again
 ROW = 11  # bytes of one match: two points of 2 x uint16, flags uint8, score float16
 IN_TABLE, IN_CSV, IN_EXPORT = 17, 41, 22  # bytes per point and frame of tracks.npz, tracks.csv and other formats
+LONG_TRACK, LONG_TRACK_POSITION = 8, 9  # bytes of each, with the position's visibility
+LUMA, LUMA_AND_FEATURES = 0.75, 1.25  # compressed bytes per pixel, beside the long tracks
 OVERLAY = 0.22  # bytes per pixel of a drawn frame, both videos together
 PAGE, POSTER, EMBEDDED = 30e3, 35e3, 200e6  # bytes of the report, of a clip's still, and of all clips in it at most
 
@@ -232,13 +234,11 @@ def chaining(size: Size, preset: ModelPreset) -> Cost:
 
 
 def _long_tracks_bytes(size: Size, preset: ModelPreset) -> float:
-    """Of the tracks, their compact and taught features and their luma, and of DINOv2's key frames."""
-    options, images = preset.long_tracks, _fitted(size, preset).pixels * (1.25 if preset.track_features else 0.75)
-    return (
-        size.frames * (options.per_frame * (9 * min(size.frames, SPAN_FRAMES) + 8) + images)
-        + (preset.semantic_search.disk(size) if preset.semantic_search else 0)
-        + NOTES
-    )
+    """The size of the long tracks, of the luma and features that are stored with them, and of DINOv2's key frames."""
+    per_track = LONG_TRACK_POSITION * min(size.frames, SPAN_FRAMES) + LONG_TRACK
+    per_pixel = LUMA_AND_FEATURES if preset.track_features else LUMA
+    per_frame = preset.long_tracks.per_frame * per_track + _fitted(size, preset).pixels * per_pixel
+    return size.frames * per_frame + (preset.semantic_search.disk(size) if preset.semantic_search else 0) + NOTES
 
 
 # -------------------------------------------------------------------------------------------------- optimisation

@@ -34,7 +34,7 @@ from everypoint.pipeline.stages.framework.video import source_files
 
 EARLIER = "earlier-"  # begins the name under which the store keeps a result without a key
 RELEASE = b"everypoint 0.7."  # in the first line of a job's log
-FRAMES_VERSION = 3  # of that release
+FRAMES_VERSION, FORMER_PIXELS_VERSION = 3, 1  # of that release
 PIECES, PIECE_BYTES = 64, 1 << 16  # it hashed only so much of a larger file
 DIGEST = re.compile(r"\b[0-9a-f]{16}\b")
 TRAINING = ("flow", "features", "depth", "long_tracks", "matches", "sparse", "semantic", "windows")
@@ -83,16 +83,10 @@ class Migration:
         if not (record := self._record(name)):
             return False
         values = list(map(_value_of, record["params"]))
-        numbers = [value for value in values if isinstance(value, int)]
-        if is_strict or step.stage.role is Role.EXPENSIVE:
-            has_version = step.version() in numbers
-        else:
-            is_same_pixels = (PIXELS_VERSION, step.stage.corrections(step)) == (1, 0)
-            has_version = step.stage.role is not Role.DECODING or (is_same_pixels and max(numbers) >= FRAMES_VERSION)
-        seeds = sorted([step.seed, step.version()]) if "seed" in step.stage.options else sorted(numbers)
+        numbers = [value for value in values if isinstance(value, int)]  # the stage's version, and its seed if any
         return (
-            has_version
-            and seeds == sorted(numbers)
+            _has_version(step, numbers, is_strict=is_strict)
+            and ("seed" not in step.stage.options or sorted(numbers) == sorted([step.seed, step.version()]))
             and self._has_options(step, name, [value for value in values if isinstance(value, dict)])
             and self._has_files(step, record)
             and self._has_inputs(step, name, record, is_strict=is_strict)
@@ -227,6 +221,19 @@ def _agree(then: Any, now: Any, chosen: set[str]) -> bool:
 
 def _folder_name(name: str, *values: Any) -> str:
     return f"{name}-{fingerprint_of(list(values))[:6]}"
+
+
+def _has_version(step: Step, numbers: list[int], *, is_strict: bool) -> bool:
+    """Whether the numbers of a record have a version that will do.
+
+    An expensive result need not be repeated for a newer version of a cheap input, unless the frames' pixels differ.
+    """
+    if is_strict or step.stage.role is Role.EXPENSIVE:
+        return step.version() in numbers
+    if step.stage.role is not Role.DECODING:
+        return True
+    is_decoded_as_then = PIXELS_VERSION == FORMER_PIXELS_VERSION and not step.stage.corrections(step)
+    return is_decoded_as_then and max(numbers) >= FRAMES_VERSION
 
 
 def _value_of(parameter: str) -> Any:

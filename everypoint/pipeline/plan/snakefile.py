@@ -18,6 +18,7 @@ from everypoint.pipeline.plan.patches.forks import fork_jobs
 from everypoint.pipeline.plan.patches.handlers import before_the_first_job
 from everypoint.pipeline.plan.patches.importing import restore_default_target, share_memory_among_our_jobs
 from everypoint.pipeline.plan.patches.invocation import command_line, find_files_of_profiles, runs_jobs
+from everypoint.pipeline.plan.patches.provenance import leave_reruns_to_keys
 from everypoint.pipeline.plan.patches.scripts import start_from_any_folder
 from everypoint.pipeline.plan.plan import RULES, Plan
 from everypoint.pipeline.plan.resources.estimate import warn_of_disk
@@ -38,6 +39,7 @@ def load_plan(workflow: Any) -> tuple[Plan, Needs, State]:
     is_module = not workflow.modifier.is_main_snakefile()
     find_files_of_profiles()
     start_from_any_folder()
+    leave_reruns_to_keys()
     fit_requests()
     closing_summary.listen()
     if not is_module:

@@ -87,8 +87,9 @@ class State:
         self._verdicts: dict[tuple[str, str], Verdict] = {}
         self._store_has_stage = functools.cache(lambda stage: plan.store.folder(stage).is_dir())
         self._is_registered = False
-        # Otherwise the Snakefile omits the rules restore_STAGE, which slow the planning of a first run.
-        self.may_restore = plan.store.root.exists() or Path(plan.results, SOURCES).exists()
+        # Otherwise the Snakefile omits the rules restore_STAGE. They slow the planning, and only a driver runs them.
+        has_results = plan.store.root.exists() or Path(plan.results, SOURCES).exists()
+        self.may_restore = workflow.is_main_process and has_results
 
     @functools.cached_property
     def request(self) -> Request:

@@ -21,6 +21,8 @@ MAX_ZOOM = 1.5  # of small frames
 MAX_FRAMES = 128  # with labels, and as many without, that are kept in memory
 GUESSED_FRAMES, REACH_FRAMES = 200, (2, 32)  # that are tracked per point and direction, and from each of its labels
 NEAR_FRAMES = 6  # from its label, within which a guess is trusted more
+LEAST_TRUST = 2.0  # in a guess; about the loss of a perfect heat map, which is the entropy of its target
+CONFIDENT_TRUST, NEAR_TRUST = 2.0, 3.0  # added for a confidence of 1, and right beside the label
 CERTAIN = 100.0  # the trust in a label; its negative is that in an unknown position
 ABSENT_PX = -1e4  # the position of an occluded point, which is outside every crop
 CROP_PX = 96
@@ -41,28 +43,32 @@ class Examples(NamedTuple):
     @classmethod
     def of(cls, images: np.ndarray, labels: Corrections) -> Examples:
         """The examples of frames uint8 [T, H, W, 3] with these labels, in index coordinates."""
-        points, times = int(labels.column.max()) + 1, labels.places[:, 0].astype(int)
-        labelled, size = _evenly(np.unique(times)), network_size(images.shape[1:3], labels)
-        reach = int(np.clip(GUESSED_FRAMES * points / np.isin(times, labelled).sum(), *REACH_FRAMES))
-        beside = np.unique((labelled[:, None] + np.arange(-reach, reach + 1)).clip(0, len(images) - 1))
-        used = np.union1d(labelled, _evenly(np.setdiff1d(beside, labelled)))
-        xy, trust = np.zeros((len(used), points, 2), np.float32), np.full((len(used), points), -CERTAIN, np.float32)
-        frames, is_read = np.empty((len(used), *size, 3), np.uint8), np.zeros(len(used), bool)
+        size = network_size(images.shape[1:3], labels)
+        label_times = labels.places[:, 0].astype(int)
+        labelled, times, reach = _chosen_frames(labels, len(images))
+        shape = len(times), int(labels.column.max()) + 1
+        xy, trust = np.zeros((*shape, 2), np.float32), np.full(shape, -CERTAIN, np.float32)
+        frames, is_read = np.empty((len(times), *size, 3), np.uint8), np.zeros(len(times), bool)
         with Progress(len(labelled), "examples", unit="frames") as progress:
             for t in labelled.tolist():  # in the order of time, since a long video is decoded on the way
-                own, near = (times == t) & labels.visible, np.flatnonzero(np.abs(used - t) <= reach)
-                if own.any():
-                    at = np.ix_(near, labels.column[own])
-                    guess, sure = _guesses(images, labels.places[own], used[near])
-                    xy[at], trust[at] = np.where((sure > trust[at])[..., None], guess, xy[at]), sure.clip(trust[at])
-                for row in near[~is_read[near]]:
-                    frames[row], is_read[row] = resized(images[int(used[row])], size), True
+                rows = np.flatnonzero(np.abs(times - t) <= reach)
+                if (is_query := (label_times == t) & labels.visible).any():
+                    cells = np.ix_(rows, labels.column[is_query])
+                    guess, guess_trust = _guesses(images, labels.places[is_query], times[rows])
+                    xy[cells] = np.where((guess_trust > trust[cells])[..., None], guess, xy[cells])
+                    trust[cells] = np.maximum(trust[cells], guess_trust)
+                for row in rows[~is_read[rows]]:
+                    frames[row] = resized(images[int(times[row])], size)
+                is_read[rows] = True
                 progress.advance()
-        occluded, marks = np.zeros(trust.shape, bool), ~labels.visible & np.isin(times, used)
-        occluded[np.searchsorted(used, times[marks]), labels.column[marks]] = True
+        occluded = np.zeros(shape, bool)
+        is_occlusion = ~labels.visible & np.isin(label_times, times)
+        occluded[np.searchsorted(times, label_times[is_occlusion]), labels.column[is_occlusion]] = True
         for row, n in np.argwhere(occluded & (trust < 0)):  # crops must show where the point would be expected
-            xy[row, n] = xy[np.where(trust[:, n] > 0, np.abs(used - used[row]), np.inf).argmin(), n]
-        xy, trust[occluded] = scale_index(xy, images.shape[1:3], size).astype(np.float32), CERTAIN
+            nearest_known = np.where(trust[:, n] > 0, np.abs(times - times[row]), np.inf).argmin()
+            xy[row, n] = xy[nearest_known, n]
+        trust[occluded] = CERTAIN
+        xy = scale_index(xy, images.shape[1:3], size).astype(np.float32)
         return cls(frames, xy, trust, occluded, np.argwhere(trust == CERTAIN), np.argwhere(trust > 0))
 
     def crop(self, random: np.random.Generator) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
@@ -81,13 +87,32 @@ class Examples(NamedTuple):
         return lit, xy.astype(np.float32), self.trust[t]
 
 
+def _chosen_frames(labels: Corrections, count: int) -> tuple[np.ndarray, np.ndarray, int]:
+    """The labelled frames to learn from, these with unlabelled ones beside them, and how far those may be away.
+
+    Each point keeps a frame with a visible label, however many frames are labelled.
+    """
+    times = labels.places[:, 0].astype(int)
+    labelled = _evenly(np.unique(times))
+    shown = labels.column[labels.visible & np.isin(times, labelled)]
+    is_missed = labels.visible & ~np.isin(labels.column, shown)
+    one_per_point = np.unique(labels.column[is_missed], return_index=True)[1]
+    labelled = np.union1d(labelled, times[is_missed][one_per_point])
+    labels_per_point = np.isin(times, labelled).sum() / (labels.column.max() + 1)
+    reach = int(np.clip(GUESSED_FRAMES / labels_per_point, *REACH_FRAMES))
+    in_reach = np.unique((labelled[:, None] + np.arange(-reach, reach + 1)).clip(0, count - 1))
+    return labelled, np.union1d(labelled, _evenly(np.setdiff1d(in_reach, labelled))), reach
+
+
 def _guesses(images: np.ndarray, queries: np.ndarray, times: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
     """Track the labels [n, 3] of one frame with ``draft``. Returns their positions and trust in the ``times``."""
-    first, away = int(times[0]), np.abs(times - queries[0, 0])[:, None]
-    follow = open_tracker(DraftOptions(), TrackInputs(images[first : int(times[-1]) + 1]))
-    xy, visible, confidence = (of[times - first] for of in follow(queries - np.array([first, 0, 0], np.float32))[:3])
-    trust = np.where(visible, 2 + 2 * confidence + 3 * np.exp(-away / NEAR_FRAMES), -CERTAIN)  # a perfect fit has 2.1
-    return xy, np.where(away == 0, CERTAIN, trust)
+    first, last = int(times[0]), int(times[-1])
+    follow = open_tracker(DraftOptions(), TrackInputs(images[first : last + 1]))
+    found = follow(queries - np.array([first, 0, 0], np.float32))
+    xy, visible, confidence = (of[times - first] for of in found[:3])
+    away = np.abs(times - queries[0, 0])[:, None]
+    trust = LEAST_TRUST + CONFIDENT_TRUST * confidence + NEAR_TRUST * np.exp(-away / NEAR_FRAMES)
+    return xy, np.where(away == 0, CERTAIN, np.where(visible, trust, -CERTAIN))
 
 
 def network_size(size: tuple[int, ...], labels: Corrections) -> tuple[int, int]:

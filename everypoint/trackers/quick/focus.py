@@ -73,11 +73,19 @@ class Changes(NamedTuple):
     region: Region  # the bounding box of all that changes clearly; empty if nothing does
     faint: np.ndarray  # bool [h, w], the cells near a change that is above the noise, and large for their contrast
 
-    def near_faint_change(self, xy: np.ndarray, sides: np.ndarray) -> np.ndarray:
-        """Whether index points [N, 2] of a frame with the ``sides`` (W, H) lie on a cell of ``faint``, bool [N]."""
+    def inside_and_resting(self, xy: np.ndarray, past: Past, sides: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        """Which index points [N, 2] of a frame with the ``sides`` (W, H) the region's tracker follows, and which rest.
+
+        The region counts with half of its margin, so that a point has surroundings. A lost point may return in it.
+        An occluded point that the flows still follow cannot rest, since it may be visible again.
+        """
+        is_occluded, is_lost = ~past.starts.decided.visible, ~past.starts.is_anchored
+        inside = self.region.grown(MARGIN_PX / 2, sides).contains(xy)
+        if self.region.share(sides) > 0:
+            inside |= is_occluded & is_lost
         cells = np.array(self.faint.shape[::-1])
         x, y = (index_to_raster(xy) * cells / sides).astype(int).clip(0, cells - 1).T
-        return self.faint[y, x]
+        return inside, ~inside & ~self.faint[y, x] & (is_lost | ~is_occluded)
 
 
 def changes_in(frames: np.ndarray) -> Changes | None:
@@ -140,29 +148,27 @@ class Focused:
         ahead.write_into(found)
         return found
 
-    def _tracked(self, queries: np.ndarray, past: Past, left: np.ndarray) -> TracksWithError:
-        """The tracks of the points that are ``left``, bool [N], each by the cheapest tracker that can follow it."""
+    def _tracked(self, queries: np.ndarray, past: Past, wanted: np.ndarray) -> TracksWithError:
+        """The tracks of the ``wanted`` points, bool [N], each by the cheapest tracker that can follow it."""
         found, size = TracksWithError.empty(len(self._inputs.frames), queries), self._inputs.frames.shape[1:3]
+        pending = wanted.copy()
 
         def follow(chosen: np.ndarray, open_tracker: Callable[[], StepFollow]) -> None:
             found.put(chosen, open_and_follow(open_tracker, size, queries[chosen], past.part(chosen)))
 
-        if left.any() and (changes := self._changes) is not None:
-            inside = left & changes.region.grown(MARGIN_PX / 2, self._sides).contains(queries[:, 1:])
-            is_hidden, is_lost = ~past.starts.decided.visible, ~past.starts.is_anchored
-            inside |= left & is_hidden & is_lost & (changes.region.share(self._sides) > 0)  # it may return there
-            outside = left & ~inside
-            resting = outside & ~changes.near_faint_change(queries[:, 1:], self._sides) & (is_lost | ~is_hidden)
+        if wanted.any() and (changes := self._changes) is not None:
+            inside, resting = (wanted & of for of in changes.inside_and_resting(queries[:, 1:], past, self._sides))
             _rest(found, resting, past)
-            left[resting] = False
-            left[self._align(found, queries, np.flatnonzero(outside & past.starts.is_new))] = False
+            pending[resting] = False
+            pending[self._align(found, queries, np.flatnonzero(wanted & ~inside & past.starts.is_new))] = False
             if inside.any():
                 follow(inside, lambda: self._in_region)
                 core = changes.region.grown(MARGIN_PX - EDGE_PX, self._sides)
-                left[inside] = (found.visible & ~core.contains(found.tracks)).any(0)[inside]
-        if left.any():
-            past.memory.discard(past.starts.rows[left])  # of those that have left the region
-            follow(left, lambda: self._in_whole_frames)
+                reaches_edge = (found.visible & ~core.contains(found.tracks)).any(0)
+                pending[inside] = reaches_edge[inside]
+        if pending.any():
+            past.memory.discard(past.starts.rows[pending])  # what the region's tracker has noted of them
+            follow(pending, lambda: self._in_whole_frames)
         return found
 
     def prepare(self) -> None:

@@ -93,20 +93,22 @@ def _voted(
     A motion carries the offset (dx, dy) from a point in frame r to ``(1, dx, dy) @ motion + (dx, dy)``. Each is that of
     the heaviest group of voters that agree, and NaN if there are too few.
     """
-    alike = (seen.confidence[t[:, None], members] - UNLIKE_COSINE) / (ALIKE_COSINE - UNLIKE_COSINE)
+    cosine = seen.confidence[t[:, None], members]  # a support point's confidence is its features' cosine with its start
+    alike = (cosine - UNLIKE_COSINE) / (ALIKE_COSINE - UNLIKE_COSINE)
     weight = weight * seen.visible[t[:, None], members] * (FAINT + alike.clip(0, 1) ** 2)
     best = np.argsort(-weight, axis=1, kind="stable")[:, :VOTERS]
     members, weight = (np.take_along_axis(of, best, 1) for of in (members, weight * (weight > WEAKEST)))
     offset = seen.tracks[r, members] - xy[:, None]  # [m, V, 2]
-    moved = seen.tracks[t[:, None], members] - offset  # where each says that the point is
-    agree = _support(length(moved[:, :, None] - moved[:, None]) / AGREEMENT_PX)
-    share = agree[np.arange(len(t)), np.matvec(agree, weight).argmax(1)]
+    votes = seen.tracks[t[:, None], members] - offset  # where each voter says that the point is
+    agreement = _support(length(votes[:, :, None] - votes[:, None]) / AGREEMENT_PX)
+    leader = np.matvec(agreement, weight).argmax(1)  # the voter with which the most weight agrees
+    inliers = agreement[np.arange(len(t)), leader]
     basis = np.concatenate([np.ones((*weight.shape, 1)), offset], -1)
-    for _ in range(3):
-        counts = weight * share + 1e-12
-        weighted = basis.swapaxes(1, 2) * (counts / counts.sum(1, keepdims=True))[:, None]
-        motion = np.linalg.solve(weighted @ basis + np.diag([0, STIFFNESS, STIFFNESS]), weighted @ moved)
-        share = _support(length(basis @ motion - moved) / AGREEMENT_PX)
+    for _ in range(3):  # iteratively reweighted ridge regression
+        weights = weight * inliers + 1e-12
+        weighted = basis.swapaxes(1, 2) * (weights / weights.sum(1, keepdims=True))[:, None]
+        motion = np.linalg.solve(weighted @ basis + np.diag([0, STIFFNESS, STIFFNESS]), weighted @ votes)
+        inliers = _support(length(basis @ motion - votes) / AGREEMENT_PX)
     motion[(weight > 0).sum(1) < MIN_VOTES] = np.nan
     return motion
 

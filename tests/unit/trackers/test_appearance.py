@@ -15,7 +15,7 @@ from everypoint.config.tracking.appearance import AppearanceOptions
 from everypoint.data.scenes.render import render
 from everypoint.data.scenes.truth import ground_truth, sample_points
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.trackers.appearance.examples import network_size
+from everypoint.trackers.appearance.examples import Examples, network_size
 from everypoint.trackers.appearance.learner import Learner
 from everypoint.trackers.next_label import frames_to_label
 from tests.fakes.cuda import fake_cuda
@@ -108,6 +108,14 @@ def test_a_gpu_gives_the_same_peaks_and_no_step_waits_for_it(tmp_path):
 def test_small_animals_are_seen_at_a_higher_resolution(spacing, expected):
     places = np.float32([[0, spacing * n, 500] for n in range(8)])
     assert network_size((1000, 1000), Corrections(np.arange(8), places, np.ones(8, bool))) == expected
+
+
+def test_a_point_with_one_label_is_learned_beside_hundreds_of_labelled_frames():
+    frames = np.random.default_rng(0).integers(0, 255, (1, 32, 32, 3), np.uint8).repeat(400, 0)
+    places = np.array([*((t, 16, 16) for t in range(400)), (1, 8, 8)], np.float32)
+    examples = Examples.of(frames, Corrections(np.repeat([0, 1], [400, 1]), places, np.ones(401, bool)))
+    assert set(examples.labels[:, 1]) == {0, 1}
+    assert len(examples.frames) < 300
 
 
 def test_the_proposed_frames_lie_where_most_visible_points_are_uncertain():

@@ -107,14 +107,15 @@ def _image(index: list[str]) -> tuple[str, str]:
     return folder, image
 
 
-def _folder(source: Source, table: Table, first: int) -> str:
+def _folder(source: Source, table: Table, index_columns: int) -> str:
     """Which folder of images belongs to the video; empty for results, whose name is the video's and the scorer's."""
-    folders = list(filter(None, dict(_image(cells[:first]) for _, cells in table.rows())))
-    scorer, stem = table.header[first], source.video.stem
+    folders = list(filter(None, dict(_image(cells[:index_columns]) for _, cells in table.rows())))
+    scorer, stem = table.header[index_columns], source.video.stem
     analysed = scorer.lower().startswith(NETWORKS) and re.match(rf"(.+?)[-_. ]*{re.escape(scorer)}", source.path.name)
-    videos = folders or ([analysed[1]] if analysed else [])
+    videos = folders or ([analysed[1]] if analysed else [])  # without their suffixes, so any stands in below
     own = [name for name in videos if name == stem] or [of for of in videos if likeness_of(f"{of}.mp4", source.video)]
-    if not own and len(videos) > (source.entry is None):  # frames in memory have no name
+    needs_name = len(videos) > 1 if source.entry is None else bool(videos)  # frames in memory take the only video
+    if needs_name and not own:
         cure = f"if the video was renamed, correct its name in the table's {'rows' if folders else 'name'}"
         raise InputError(f"{source.name} has no labels of {shown(stem)}", f"they are of {shown(some(videos, 3))}", cure)
     return (own or folders)[0] if folders else ""

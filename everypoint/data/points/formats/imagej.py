@@ -101,7 +101,9 @@ def _is_imagej(table: Table) -> bool:
 
 
 def _rows(table: Table) -> list[Row]:
+    """The measurements. A row is of an area if it has a centre of mass, an extent, or more than one grey value."""
     rows, visibility = [], Visibility(table)
+    has_centres_of_mass = table.header[table.columns["x"]].upper().startswith("XM")
     with Cells(table) as cells:
         for line, row in table.rows():
             own = {name: row[column].strip() for name, column in table.columns.items()}
@@ -110,17 +112,15 @@ def _rows(table: Table) -> list[Row]:
             if (status := visibility.of(row, line)) == Status.UNSURE:
                 continue
             label = own.get("label", "").split(":")  # image, selection, slice
-            names = (
-                ("track-" if "trackn" in own else "") + own.get("id", ""),
-                label[1] if len(label) > 2 else "",
-                own.get("counter", ""),
-            )
-            x, y, extent, least, most = (
-                cells.number(own.get(of, ""), line) for of in ("x", "y", "extent", "min", "max")
-            )
-            area = table.header[table.columns["x"]].upper().startswith("XM") or extent > 0 or most > least
-            t, image = cells.frame(own.get("t", "1"), line) - 1, label[0] * (len(label) > 1)
-            rows.append(Row(t, x, y, area, names, image, status == Status.VISIBLE))
+            image = label[0] if len(label) > 1 else ""
+            selection = label[1] if len(label) > 2 else ""
+            prefix = "track-" if "trackn" in own else ""  # the plug-in Manual Tracking numbers its tracks
+            names = prefix + own.get("id", ""), selection, own.get("counter", "")
+            numbers = (cells.number(own.get(name, ""), line) for name in ("x", "y", "extent", "min", "max"))
+            x, y, extent, darkest, brightest = numbers
+            is_area = has_centres_of_mass or extent > 0 or brightest > darkest
+            t = cells.frame(own.get("t", "1"), line) - 1
+            rows.append(Row(t, x, y, is_area, names, image, status == Status.VISIBLE))
     return rows
 
 

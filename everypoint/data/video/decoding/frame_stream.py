@@ -120,8 +120,9 @@ class FrameStream:
 
 
 def _fitting(stream: Stream, height: int, width: int) -> str:
-    """Options of the filter ``scale`` for the largest size within this one that keeps the shape of a frame."""
+    """Options of the filter ``scale`` that fit each frame into this size, even if the video changes its shape."""
     first_height, first_width = stream.size
-    shape = first_width * stream.pixel_aspect / first_height
-    wider = f"if(eq(iw,{first_width})*eq(ih,{first_height}),1,dar/{shape})"
-    return f"w='ceil({width}*min(1,{wider}))':h='ceil({height}/max(1,{wider}))'"
+    first_aspect = first_width * stream.pixel_aspect / first_height
+    is_as_first = f"eq(iw,{first_width})*eq(ih,{first_height})"  # FFmpeg evaluates these expressions for each frame
+    aspect_change = f"if({is_as_first},1,dar/{first_aspect})"
+    return f"w='ceil({width}*min(1,{aspect_change}))':h='ceil({height}/max(1,{aspect_change}))'"

@@ -94,14 +94,15 @@ def _repeated(last: Chapter, chapter: Chapter, gap: Gap) -> int:
 
 @cached_per_file(CACHED_FILES)
 def _overlap(path: Path, following: Path, least: float, most: float) -> int:
-    """The number of such frames if they last from ``least`` to ``most`` seconds; 0 unless their pictures prove it."""
+    """How many last frames, of ``least`` to ``most`` seconds, the ``following`` file repeats. Pictures must match."""
     before, after = _chapter(path), _chapter(following)
     first, end = (bisect.bisect_left(before.times, before.seconds - seconds) for seconds in (most, least))
     size = working_size(*before.stream.size, FramesOptions(max_side=2 * MAX_SIDE))
     tail = decode_from(before.stream, before.frame_index, range(first, len(before.times)), size)[1]
     head = FrameStream(after.stream, count=COMPARED_FRAMES, size=size)
     place = place_of(list(map(thumbnail, head)), list(map(thumbnail, tail)))
-    return 0 if place is None or not 0 < first + place <= end else len(before.times) - first - place
+    start = 0 if place is None else first + place  # from frame 0 on, it would be a copy and no continuation
+    return len(before.times) - start if 0 < start <= end else 0
 
 
 class JoinedVideo:

@@ -27,6 +27,7 @@ MICROSECOND = Fraction(1, 10**6)
 PACKETS_PER_MESSAGE = 1000
 TAGS = ("creation_time", "alpha_mode", "com.android.capture.fps")
 SAMPLE_RATE = 48000
+THEORA_HEADER_BIT = 0x80  # in a packet's first byte
 MAX_DRIFT_SECONDS = 0.015  # longer gaps in the sound are filled with silence
 MAX_REORDERING_SECONDS = 0.5  # by which a time stamp may lie before the last one, unless its clock has restarted
 UNSPECIFIED = 0  # as the location of chroma samples, it means the centre
@@ -171,11 +172,13 @@ class Source:
             yield frame
 
     def _survivors(self, codec: Any) -> Iterator[Any]:
-        """The frames of all packets that can be decoded."""
-        for packet in itertools.chain(self._readable_packets(), [None]):
-            if packet is None or codec.name != "theora" or not bytes(packet)[0] & 0x80:  # a chained stream's header
-                with self._noting_errors():
-                    yield from codec.decode(packet)
+        """The frames of all packets that can be decoded. Chained Theora streams repeat headers, which have no frame."""
+        packets = self._readable_packets()
+        if codec.name == "theora":
+            packets = (packet for packet in packets if not bytes(packet)[0] & THEORA_HEADER_BIT)
+        for packet in itertools.chain(packets, [None]):  # None flushes the decoder
+            with self._noting_errors():
+                yield from codec.decode(packet)
 
     def _readable_packets(self) -> Iterator[Any]:
         with self._noting_errors():

@@ -106,11 +106,12 @@ def _is_calendar(matches: list[re.Match[str]], clock: Clock) -> bool:
     if len({(match["month"], match["day"]) for match in matches}) < 2:
         return False
     if matches[0]["month"].isalpha() or (matches[0]["second"] and len(matches) > 2 and not _may_count(matches)):
-        return True
-    if matches[0]["time"]:
+        return True  # such as 31-Jan, or 31-01_12-00-00
+    if matches[0]["time"]:  # such as 31-01_12-00, which could be two counters
         return _is_no_counter(matches, clock)
-    numbers = sorted(int(match["day"] + match["month"]) for match in matches)
-    return len(matches) > 3 and len(set(_steps(sorted(clock.seconds)))) == 1 < len(set(_steps(numbers)))
+    as_dates = set(_steps(sorted(clock.seconds)))  # 30-01, 31-01, 01-02 and 02-02 have even steps only as dates
+    as_numbers = set(_steps(sorted(int(match["day"] + match["month"]) for match in matches)))
+    return len(matches) > 3 and len(as_dates) == 1 and len(as_numbers) > 1
 
 
 def _with_dates(

@@ -21,6 +21,7 @@ from everypoint.data.video.timing.name_clocks import Clock, clock_in
 from everypoint.errors import InputError
 
 MAX_LOST_AT_WRAP = 100  # photos that may be missing where a counter starts again
+MIN_LEAP = 10  # usual steps, between the numbers of the last and the first photo of a counter that has started again
 MAX_DRIFT_SECONDS = 3.0  # between the times in names and in EXIF, since a camera names a photo when it saves it
 MAX_SILENT_CHANGE = 0.1  # share by which undoing the rounding of a clock may change a step without a warning
 EXIF, NAMES = "EXIF", "file names"
@@ -160,7 +161,7 @@ def _counted(files: list[Path], counter: _Counter, notes: list[str]) -> Photos:
 
 
 def _counter_in(stems: Sequence[str], *, wraps: bool) -> _Counter:
-    """The counter of names that differ in one number. It ``wraps`` surely, or if it leaps from 1 to 9999."""
+    """The counter of names that differ in one number. It may start again, as in 9999, 0001; ``wraps`` removes doubt."""
     as_listed = list(range(len(stems)))
     split = [re.split("([0-9]{1,18})", stem) for stem in stems]
     if len(set(map(len, split))) > 1:
@@ -174,17 +175,18 @@ def _counter_in(stems: Sequence[str], *, wraps: bool) -> _Counter:
     if steps.min() == 0:
         return _Counter(as_listed)
     is_steady = np.mean(steps == 1) >= 0.5
+    unwrapped = _Counter(as_listed, numbers if is_steady else None)
     period, leap = _period_of(digits), int(steps.argmax())
-    low, high, lost = rising[leap], rising[leap + 1], rising[0] + period - rising[-1]
+    low, high = rising[leap : leap + 2]  # a wrap would make the one the last photo and the other the first
+    lost = rising[0] + period - rising[-1]  # the step across that wrap
+    if high - low < MIN_LEAP * steps.min() or (not wraps and (not period or lost >= high - low)):
+        return unwrapped
     early, late = (shown(stems[numbers.index(number)]) for number in (high, low))
-    if not wraps and (not period or lost >= high - low or high - low < 10 * steps.min()):
-        return _Counter(as_listed, numbers if is_steady else None)
     if not wraps and (not is_steady or lost > min(MAX_LOST_AT_WRAP, period // 10)):
-        doubt = (
-            f"its numbers leap from {late} to {early}, and are read in this order; if their counter has started again"
-        )
-        return _Counter(as_listed, numbers if is_steady else None, f"{doubt}, set frames.clock to wrap")
-    numbers = [number + ((period or rising[-1] + 1) - bool(rising[0])) * (number <= low) for number in numbers]
+        order = f"its numbers leap from {late} to {early}, and are read in this order"
+        return unwrapped._replace(doubt=f"{order}; if their counter has started again, set frames.clock to wrap")
+    round_length = (period or rising[-1] + 1) - (1 if rising[0] else 0)  # most cameras skip 0
+    numbers = [number + round_length if number <= low else number for number in numbers]
     doubt = f"its counter seems to start again, so {early} is the first photo and {late} the last"
     doubt += "; set frames.clock to wrap if that is right, or to none to read them by their numbers"
     return _Counter(sorted(as_listed, key=numbers.__getitem__), numbers, "" if wraps else doubt)

@@ -132,6 +132,12 @@ from everypoint.pipeline.plan.files import workflow_folder
 {IMPORT}
 
 
+rule default:
+    default_target: True
+    input:
+        rules.all.input,
+
+
 # Add your own rules here. VIDEOS has the names of the videos. This example runs with `snakemake visibility`:
 #
 # rule visibility:

@@ -35,8 +35,8 @@ class KeptVideo:
         self._path, self.first = path, first
         self._meta = endless_video(path.stem, fps, first.image.shape)
         self._frames: queue.SimpleQueue[Frame | None] = queue.SimpleQueue()
-        self._final: dict[str, list[Place]] = {}  # the queries of complete files
-        self._saved: dict[str, list[Place]] = {}  # and those of later segments
+        self._final: dict[str, list[Place]] = {}  # the queries of final files
+        self._saved: dict[str, list[Place]] = {}  # these, and the provisional ones
         self._repeated = 0
         self.error: EverypointError | None = None
         self._thread = threading.Thread(target=self._encode, args=[aspect], daemon=True)
@@ -50,7 +50,8 @@ class KeptVideo:
     def add_queries(self, tracks: Tracks, *, final: bool) -> None:
         """Save the queries of the points that are visible for the first time in these tracks.
 
-        Those of a ``final`` file replace those of its segments, which miss late clicks and restarts.
+        A recording saves its tracks every few seconds, and later once more as a ``final`` file. That file also knows
+        the points that were clicked or started again in the meantime, so its queries overwrite the provisional ones.
         """
         size = self._meta.size
         xy = scale_raster(tracks.queries[:, 1:], tracks.frame_size, size).clip(0, size[::-1])
@@ -61,7 +62,8 @@ class KeptVideo:
         if new:
             write_tracks(self._path.with_suffix(".queries.csv"), self._meta, new)
         self._saved |= new
-        self._final |= new if final else {}
+        if final:
+            self._final |= new
 
     def close(self) -> None:
         """Finish the video. Raises :class:`ResourceError` if it cannot be written."""

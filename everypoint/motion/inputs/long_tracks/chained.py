@@ -29,6 +29,7 @@ CHAINING = WalkOptions(cycle_threshold=4.0, appearance_threshold=0.3, step_appea
 EVERY = 2  # frames between those in which tracks start
 MOVING_SHARE = 0.6  # of the tracks, which start on things that move against the camera
 SPACING = 4  # px between the places where they may start
+CAMERA_POINTS = 2000  # about so many flow vectors determine the camera's motion
 FAST = 4.0  # px per frame against the camera; faster places are not preferred any further
 NEIGHBOURS = 32  # that correct a track
 AGREEMENT = 3.0  # px from the consensus within which a track keeps its own position
@@ -91,16 +92,17 @@ def _starts(evidence: Evidence, t: int, frames: int, per_frame: int, random: np.
     """Queries float32 [n, 3] of a frame, most of them where the flow differs from the camera's."""
     y, x = np.mgrid[: evidence.size[0] : SPACING, : evidence.size[1] : SPACING].reshape(2, -1)
     places = np.minimum(np.column_stack([x, y]) + (SPACING - 1) / 2, np.subtract(evidence.size[::-1], 1))
-    places, share = places.astype(np.float32), np.full(len(x), 1e-6)
+    places = places.astype(np.float32)
+    energy = np.full(len(x), 1e-6)  # the squared speed against the camera
     other = next((s for s in (t + 1, t - 1) if 0 <= s < frames and evidence.both_ways(t, s)), None)
     if other is not None and len(places) >= 4:
         there = places + np.nan_to_num(evidence.store.sample(t, other, places))
-        some = slice(None, None, len(places) // 2000 | 1)
-        camera = cv2.findHomography(places[some], there[some], cv2.RANSAC, 1.5)[0]
+        stride = len(places) // CAMERA_POINTS | 1  # odd, so that it seldom picks whole columns
+        camera = cv2.findHomography(places[::stride], there[::stride], cv2.RANSAC, 1.5)[0]
         expected = places if camera is None else cv2.perspectiveTransform(places[None], camera)[0]
-        share += np.fmin(np.linalg.norm(expected - there, axis=-1), FAST) ** 2
-    moving = min(MOVING_SHARE, share.sum())  # nothing moves in a still video
-    chance = moving * share / share.sum() + (1 - moving) / len(share)
+        energy += np.fmin(np.linalg.norm(expected - there, axis=-1), FAST) ** 2
+    moving_share = min(MOVING_SHARE, energy.sum())  # near 0 if nothing moves, so that the queries spread evenly
+    chance = moving_share * energy / energy.sum() + (1 - moving_share) / len(energy)
     chosen = random.choice(len(places), min(EVERY * per_frame, len(places)), replace=False, p=chance)
     return np.insert(places[chosen], 0, t, axis=1)
 

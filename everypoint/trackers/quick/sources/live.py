@@ -31,7 +31,10 @@ RETURN_CONFIDENCE = 0.7  # of a place at which the flows take a lost point up ag
 
 
 def open_source(video: KeyVideo) -> KeySource:
-    """The candidate keeps to the track where the pass has not followed a point, or has jumped onto a resting twin."""
+    """A source that runs ``live`` through the key frames (a *pass*), for the points that no pass has followed yet.
+
+    Its candidate repeats the flows' track where the pass has no result, or has jumped onto a look-alike at rest.
+    """
     images, live = video.inputs.frames, LivePass(video.inputs)
 
     def propose(past: KeyPast, others: Sequence[Candidate]) -> list[Candidate]:
@@ -40,7 +43,8 @@ def open_source(video: KeyVideo) -> KeySource:
         known = _withdrawn(past.live_pass, track, on_line | ~is_followed)
         found = live.candidate(past, known, np.flatnonzero(~is_followed.any(0) & ~on_line))
         is_on_twin = (found.cue("jump") > CLEAR_JUMP) & on_resting_twin(images, found.xy, past.key_queries, OWN_PX)
-        return [_withdrawn(found, track, is_on_twin & (past.starts.decided.visible | ~_is_credible(found)))]
+        may_have_returned = ~past.starts.decided.visible & _is_credible(found)  # then a jump is to be expected
+        return [_withdrawn(found, track, is_on_twin & ~may_have_returned)]
 
     return propose
 

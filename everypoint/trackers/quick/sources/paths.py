@@ -23,17 +23,19 @@ BORDER_PX = 4  # of a frame, in which too little of a template is left
 def needs_no_search(track: Candidate, frames: np.ndarray, queries: np.ndarray) -> np.ndarray:
     """The points, bool [N], that are easy, or whose track a template has held for as long as it is inside the frames.
 
-    A tiny thing can leave unnoticed, so the colours under the track must not change either.
+    A tiny thing can leave unnoticed, so the colours under the track must not change either. Under a template, which
+    is exact, successive frames are compared. An easy track may be a little off, so its middle is compared with its
+    surroundings.
     """
     is_inside = inside_index(track.xy - BORDER_PX, *np.subtract(frames.shape[1:3], 2 * BORDER_PX))
-    is_held = is_inside.any(0) & (track.cue("held") | ~is_inside).all(0)
-    if is_held.any():
-        stays_inside = (is_inside[:-1] & is_inside[1:])[:, is_held]
-        is_held[is_held] = ~(changes_abruptly(frames, track.xy[:, is_held]) & stays_inside).any(0)
-    if (rows := track.cue("easy").all(0) & ~is_held).any():
-        has_left = changes_in_middle(frames, queries[rows], track.xy[:, rows]) & is_inside[:, rows]
-        is_held[rows] = ~has_left.any(0)
-    return np.asarray(is_held)
+    is_settled = np.zeros(len(queries), bool)
+    if (held := is_inside.any(0) & (track.cue("held") | ~is_inside).all(0)).any():
+        stays_inside = (is_inside[:-1] & is_inside[1:])[:, held]
+        is_settled[held] = ~(changes_abruptly(frames, track.xy[:, held]) & stays_inside).any(0)
+    if (easy := track.cue("easy").all(0) & ~is_settled).any():
+        has_left = changes_in_middle(frames, queries[easy], track.xy[:, easy]) & is_inside[:, easy]
+        is_settled[easy] = ~has_left.any(0)
+    return is_settled
 
 
 def rival_of(track: Candidate, kind: str, xy: np.ndarray, is_found: np.ndarray, cues: Predictors) -> Candidate:

@@ -113,11 +113,11 @@ def test_the_viewer_agrees_with_python_on_a_video_without_results(folder, monkey
     points = [Marked("a", [Place(0, 20.0, 48.0)]), Marked("b", [Place(0, 100, 80)])]
     shown = opened.track(points)
     assert (shown.meta["cuts"], shown.meta["picture"]) == ([CUT], [0, BAR, 128, 120 - BAR])
-    assert not np.any(list(opened.known_objects())[CUT:])
+    assert not np.any(list(opened.objects.known())[CUT:])
 
     code = {}
     exec(python_text(opened, points), code)
-    np.testing.assert_array_equal(list(opened.known_objects()), list(code["objects"]))
+    np.testing.assert_array_equal(list(opened.objects.known()), list(code["objects"]))
     *_, followed = code["clip"].follow(shown.queries, objects=code["objects"])
     for tracks in (code["tracks"], followed):
         np.testing.assert_array_equal(tracks.xy, shown.xy)

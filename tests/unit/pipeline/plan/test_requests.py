@@ -79,6 +79,8 @@ def submitted_jobs(plan, preset: str, video: str = "cows"):
         needs_model = stage.whole == "optimize" or name == "pseudo_depth"
         if (needs_model and not has_model) or (name == "window" and not plan.window_jobs(video, preset)):
             continue
+        if name == "appearance" and not plan.presets[preset].learner:
+            continue
         keys = [{"key": job.key} for job in jobs if job.stage == stage.whole]
         shard = {"shard": "1of2"} if name in ("flow", "window") else {}
         for own in {"video": [{}], "preset": [{"preset": preset}], "key": keys}[stage.per]:
@@ -114,7 +116,8 @@ def test_every_request_holds(device, dataset, partitions, tmp_path):
             assert device_of_job(device, request, submitted=False) == (device if uses_gpu else "cpu"), case
             if per_core := profile.get("mem_mb_per_cpu"):
                 assert 0 <= request["cpus_per_task"] * per_core - own["mem_mb"] < per_core, case
-    assert not any(preset in WITHOUT_GPU and all_stages()[rule].per != "video" for preset, rule in with_gpu)
+    own_jobs = {rule for preset, rule in with_gpu if preset in WITHOUT_GPU and all_stages()[rule].per != "video"}
+    assert own_jobs <= {"appearance"}
     if device == "cuda":
         assert {rule for _, rule in with_gpu} == {name for name, stage in all_stages().items() if stage.gpu_speed}
     wanted = {("omnimotion", "flow"), ("omnimotion", "optimize"), ("cadex-fast", "optimize")}

@@ -169,6 +169,12 @@ def test_digits_after_a_date_may_count_or_begin_at_midnight():
     assert (read(stems).times, read(stems, "names").times) == (None, [0, 1, 2, 3])
 
 
+@pytest.mark.parametrize("numbers", [range(1, 11), [1, 2, 3, 6, 7]])
+def test_the_option_wrap_leaves_a_folder_alone_whose_counter_has_not_started_again(numbers):
+    stems = [f"IMG_{number:04}" for number in numbers]
+    assert stems_of(read(stems, "wrap")) == stems
+
+
 def test_a_doubtful_wrap_names_the_option_that_chooses_it():
     stems = [f"IMG_{n:04d}" for n in (*range(9000, 9005), *range(1, 5))]
     assert "set frames.clock to wrap" in read(stems).notes[0]
