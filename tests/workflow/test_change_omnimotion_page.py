@@ -57,7 +57,7 @@ def test_the_functions_are_scored_beside_the_preset_and_fitted_again_after_an_ed
     assert [job for job in again.jobs if job.startswith(("optimize", "long_tracks"))] == ["optimize pan mine"]
     assert "the code of the plug-in steady has changed" in again.output
     assert sha256(folder / "model.pt") != before
-    assert [sha256(path) for path in folder.glob("*/*/model.pt")] == [before]
+    assert before in map(sha256, work.results.glob(".store/optimize/**/model.pt"))
     functions = runpy.run_path(str(code))
     model = everypoint.load_model(folder / "model.pt", plugins={name: functions[name] for name in ("waves", "gelu")})
     assert model.map([40, 30], 0, 1).isfinite().all()  # without its loss and its rule
@@ -100,7 +100,7 @@ def test_the_depth_loss_learns_from_each_videos_array_with_each_value_of_its_opt
 
     assert all(shift("far", variant) < 0 < shift("near", variant) for variant in keys["variants"])
     assert 7 < first_loss("wide") / first_loss("narrow") < 10  # of a large error e, it is delta (e - delta / 2)
-    np.save(work.videos / "far.metres.npy", np.full((20, 3, 4), 0.1))
+    np.save(work.videos / "far.metres.npy", np.full((20, 3, 4), 0.09))
     again = work.finished(environment=environment)
     fitted = {job for job in again.jobs if job.startswith(("optimize", "long_tracks"))}
     assert fitted == {"optimize far narrow", "optimize far wide"}

@@ -69,7 +69,8 @@ def fit(network: HeatMaps, examples: Examples, steps: int, random: np.random.Gen
     """Train the network on crops of the examples (in place)."""
     device = network.colours.device
     layers = [layer for layer in network.trunk.groups[FROZEN_GROUPS:].modules() if isinstance(layer, nn.Conv2d)]
-    groups = [{"params": list(of.parameters()), "lr": TRUNK_RATE * of.weight.std().item()} for of in layers]
+    rates = (TRUNK_RATE * torch.stack([layer.weight.std() for layer in layers])).tolist()
+    groups = [{"params": list(layer.parameters()), "lr": rate} for layer, rate in zip(layers, rates, strict=True)]
     groups.append({"params": [*network.lateral.parameters(), *network.head.parameters()], "lr": HEAD_RATE})
     optimiser = torch.optim.Adam(groups, betas=(0.9, 0.99), fused=True)
     schedule = torch.optim.lr_scheduler.LambdaLR(

@@ -117,7 +117,7 @@ def test_every_request_holds(device, dataset, partitions, tmp_path):
             if per_core := profile.get("mem_mb_per_cpu"):
                 assert 0 <= request["cpus_per_task"] * per_core - own["mem_mb"] < per_core, case
     own_jobs = {rule for preset, rule in with_gpu if preset in WITHOUT_GPU and all_stages()[rule].per != "video"}
-    assert own_jobs <= {"appearance"}
+    assert own_jobs <= {"appearance", "propagate"}  # which fit a network, and run SAM 2
     if device == "cuda":
         assert {rule for _, rule in with_gpu} == {name for name, stage in all_stages().items() if stage.gpu_speed}
     wanted = {("omnimotion", "flow"), ("omnimotion", "optimize"), ("cadex-fast", "optimize")}
