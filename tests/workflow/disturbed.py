@@ -47,6 +47,7 @@ def ended(how: str, rule: str, wildcards: dict[str, str]) -> dict[str, Any]:
     """The exit code of a job, what it printed, and which results it left."""
     job = alone.job_of(rule, "my.yaml", **wildcards)
     outputs = [str(path) for path in job.output]
+    shutil.rmtree("results/.store", ignore_errors=True)  # the job would only copy its result from there
     for path in outputs:
         shutil.rmtree(path) if os.path.isdir(path) else Path(path).unlink(missing_ok=True)
     read, write = os.pipe()

@@ -35,8 +35,8 @@ def test_objects_beside_a_video(workspace, tmp_path_factory):
 
     marks.unlink()
     rules = set(folder.finished().rules)
-    assert {"objects", "queries", "tracks"} <= rules
-    assert not rules & {"frames", "long_tracks", "optimize"}
+    assert {"objects", "queries", "optimize", "tracks"} <= rules  # the objects are the model's first layers
+    assert not rules & {"frames", "long_tracks"}
     left = {path: (sha256(path), path.stat().st_mtime_ns) for path in results.glob("stored/*")}
     assert (len(stored), len(left)) == (3, 2)
     assert left.items() <= stored.items()
@@ -47,5 +47,5 @@ def test_objects_beside_a_video(workspace, tmp_path_factory):
 
     (folder.videos / "clip.objects.png").unlink()
     (results / "mine.txt").touch()
-    assert "optimize" not in folder.finished().rules
-    assert [path.name for path in results.iterdir()] == ["mine.txt"]
+    assert "long_tracks" not in folder.finished().rules
+    assert [path.name for path in results.glob("[!.]*")] == ["mine.txt"]

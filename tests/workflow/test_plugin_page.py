@@ -23,16 +23,12 @@ FRAMES, PAN = 6, np.array([-2, -1])  # px per frame
 WITHOUT_WEIGHTS = {"all": {"features": None, "semantic": None, "optimize": {"steps": 20}}}
 FIT = """
 import json, sys, everypoint, numpy
-from everypoint.motion.files import load_model
-from everypoint.motion.inference.readout import model_tracks
-queries = numpy.float32([[0, x, y] for x in (30, 50, 70) for y in (20, 40)])
+start = numpy.float32([[x, y] for x in (30, 50, 70) for y in (20, 40)])
 options = json.loads(sys.argv[2])
 for damping in (0, 10):
     options["model"]["damping"] = damping
-    file = f"{sys.argv[1]}-{damping}.pt"
-    everypoint.fit(sys.argv[1], "motion-model", options=options).save(file)
-    xy = model_tracks(load_model(file, "cpu"), queries).tracks  # the model alone, without its long tracks
-    print(abs(xy[-1] - xy[0]).mean())
+    model = everypoint.fit(sys.argv[1], "motion-model", options=options)
+    print(abs(model.map(start, 0, 5).detach().numpy() - start).mean())  # the model alone, without its long tracks
 """
 
 

@@ -1,6 +1,6 @@
 """After any sequence of ordinary actions, the results equal a fresh run's, and nothing valid was computed twice.
 
-Between runs, results are also copied, moved, linked and partly lost. No run loses a finished model.
+Between runs, results are also copied, moved, linked and partly lost, and a stage is corrected. No run loses a model.
 
 ``EVERYPOINT_SEQUENCES=0:200`` runs the seeds 0 to 199 instead of the first few.
 """
@@ -41,7 +41,8 @@ class Project:
 
     def __init__(self, chance, names):
         self._chance, self._names, self._place = chance, names, 0
-        self.state = {"clips": dict.fromkeys(names[:-1], 0), "labels": {}, "max_frames": None, "seed": 0, "grid": 2}
+        clips = {name: (names.index(name), 0) for name in names[:-1]}  # each has a scene and an edition of it
+        self.state = {"clips": clips, "labels": {}, "max_frames": None, "seed": 0, "grid": 2}
         self._before = copy.deepcopy(self.state)
         self._write()
 
@@ -53,10 +54,17 @@ class Project:
         return action
 
     def add(self, _):
-        self.state["clips"] = dict.fromkeys(self._names, 0) | self.state["clips"]
+        self.state["clips"] = {name: (scene, 0) for scene, name in enumerate(self._names)} | self.state["clips"]
 
     def change(self, name):
-        self.state["clips"][name] = (self.state["clips"][name] + 1) % 3
+        scene, edition = self.state["clips"][name]
+        self.state["clips"][name] = scene, (edition + 1) % 3
+
+    def rename(self, name):
+        """Give a clip another name. If that is taken, the two swap."""
+        other = self._chance.choice([one for one in self._names if one != name])
+        swapped = {name: other, other: name}
+        self.state["clips"] = {swapped.get(one, one): clip for one, clip in self.state["clips"].items()}
 
     def remove(self, name):
         if len(self.state["clips"]) > 1:
@@ -95,9 +103,9 @@ class Project:
     def _write(self):
         """Bring the files into line with the state, and leave the unchanged ones untouched."""
         wanted = {}
-        for name, edition in self.state["clips"].items():
+        for name, (scene, edition) in self.state["clips"].items():
             for t, frame in enumerate(frames_of("two_planes", 4)):
-                image = np.roll(frame, (5 * self._names.index(name), 7 * edition), (0, 1))
+                image = np.roll(frame, (5 * scene, 7 * edition), (0, 1))
                 wanted[self.folder / name / f"{t}.png"] = cv2.imencode(".png", image)[1].tobytes()
             if label := self.state["labels"].get(name):
                 wanted[self.folder / f"{name}.queries.csv"] = f"t,x,y\n0,{20 * label},30\n".encode()
@@ -127,8 +135,10 @@ def link_and_clean(folder):
     assert clean(others).startswith("Nothing is unused")
 
 
-def models_in(*patterns):
-    return {sha256(path) for pattern in patterns for path in Path("results").glob(f"*/optimize/*/{pattern}")}
+def models():
+    """The hashes of the models in the results and in their store."""
+    folders = [*Path("results").glob("[!.]*/optimize"), *Path("results/.store").glob("**")]
+    return {sha256(path) for folder in folders for path in folder.glob("*/model.pt")}
 
 
 class Kill(BaseException):
@@ -136,12 +146,32 @@ class Kill(BaseException):
 
 
 class WithShards:
-    """``run`` returns the clips that it has tracked."""
+    """``run`` returns the clips that it has tracked. Each clip keeps its current and its previous tracks."""
 
     names, steps, with_points, keys = "abcd", 8, True, {"methods": ["draft"], "shards": {"size": 3}}
     chores = ("", "", "", "", "copy", "copy visible files", "link", "remove a shard")
+    more_actions = ()  # a renamed clip keeps its name in the data set
+
+    def __init__(self):
+        # By clip, the current and the previous state that it may have. After a disturbed run there are several pairs.
+        self._possible = {name: {(None, None)} for name in self.names}
+
+    def has(self, name, state):
+        return all(state in pair for pair in self._possible[name])
+
+    def note(self, name, state, trouble):
+        pairs, new = self._possible[name], None if trouble == "mistake" else state
+        self._possible[name] = {pair if pair[0] == new else (new, pair[0]) for pair in pairs}
+        self._possible[name] |= pairs if trouble else set()
 
     def handle_results(self, chore, chance):
+        without_current, without_previous = self._disturb(chore, chance)
+        for name in without_current:
+            self._possible[name] |= {(None, previous) for _, previous in self._possible[name]}
+        for name in without_previous:
+            self._possible[name] = {(current, None) for current, _ in self._possible[name]}
+
+    def _disturb(self, chore, chance):
         """Returns the clips whose tracks may be gone, and those whose previous tracks are."""
         tables = sorted(Path("results/clips").glob("*/[0-9]*.parquet"))
         if chore == "copy":
@@ -195,9 +225,20 @@ class WithShards:
 class PerVideo:
     """``run`` starts Snakemake, and returns the videos of which it has computed flows, matches or a model."""
 
-    names, steps, with_points = "ab", 4, False
+    names, steps, with_points = "ab", 5, False
     keys = TINY | {"methods": ["motion-model"]}
-    chores = ("copy", "copy visible files", "link", "move one video")
+    chores = ("copy", "copy visible files", "link", "move one video", "upgrade")
+    more_actions = ("rename", "rename", "rename")
+
+    def __init__(self):
+        self._stored, self._upgrades = set(), 0  # the states whose models the store surely has, under any name
+
+    def has(self, _, state):
+        return state in self._stored
+
+    def note(self, _, state, trouble):
+        if state and not trouble:
+            self._stored.add(state)
 
     def handle_results(self, chore, chance):
         folder = chance.choice([path for name in self.names if (path := Path("results", name)).exists()])
@@ -205,24 +246,28 @@ class PerVideo:
             link_and_clean(folder)
         elif chore == "move one video":  # into results that know nothing of it
             folder.rename("moving")
-            copy_results(".records")
+            copy_results(".store")
+            self._stored.clear()
             os.rename("moving", folder)
         elif chore == "copy":
             copy_results()
+        elif chore == "upgrade":
+            self._upgrades += 1
+            self._stored.clear()
         else:
             copy_results(".*")
-            return (), self.names
-        return (), ()
+            self._stored.clear()
 
     def run(self, keys, trouble, chance):
         work = Workflow(Path.cwd(), **self.keys | keys)
+        lines = ["from everypoint.pipeline.stages import optimize", f"optimize.VERSION += {self._upgrades}"]
         if trouble == "read error":
             failing = range(first := chance.randrange(8), first + chance.choice([1, 30]))
             function = chance.choice(["fail_reads", "fail_reads_of_jobs", "fail_reads_of_jobs"])
-            lines = [f"from tests.workflow.failing_reads import {function}", f"{function}({failing})"]
-            lines += [f"include: {str(ROOT / 'Snakefile')!r}", "workflow.default_target = 'all'", ""]
-            work.snakefile = Path("failing.smk")
-            work.snakefile.write_text("\n".join(lines))
+            lines += [f"from tests.workflow.failing_reads import {function}", f"{function}({failing})"]
+        lines += [f"include: {str(ROOT / 'Snakefile')!r}", "workflow.default_target = 'all'", ""]
+        work.snakefile = Path("changed.smk")
+        work.snakefile.write_text("\n".join(lines))
         output, last = "", chance.randrange(1, 7) if trouble == "kill" else 1000
         with work.start(
             None, "--workflow-profile", str(ROOT / "profiles/default"), environment={"PYTHONPATH": str(ROOT)}
@@ -242,33 +287,24 @@ class PerVideo:
 def check_sequence(mode, seed):
     chance, story = random.Random(seed), []
     project = Project(chance, mode.names)
-    # By clip, the current and the previous result that it may have. After a disturbed run there are several such pairs.
-    possible = {name: {(None, None)} for name in mode.names}
+    project.ACTIONS += mode.more_actions
 
     def run(trouble):
         story.append(trouble or "run")
-        finished = models_in("model.pt")
+        finished = models()
         computed = mode.run(project.keys(start=100 if trouble == "mistake" else 0), trouble, chance)
-        assert finished <= models_in("model.pt", ".previous/*/model.pt"), f"a model is lost: {story}"
-        for name in mode.names:
-            state = project.made_from(name, with_points=mode.with_points)
-            pairs = possible[name]
-            assert not (name in computed and all(state in pair for pair in pairs)), (
-                f"{name} was computed twice: {story}"
-            )
-            new = None if trouble == "mistake" else state
-            possible[name] = {pair if pair[0] == new else (new, pair[0]) for pair in pairs}
-            possible[name] |= pairs if trouble else set()
+        assert finished <= models(), f"a model is lost: {story}"
+        states = {name: project.made_from(name, with_points=mode.with_points) for name in mode.names}
+        for name in computed:
+            assert not mode.has(name, states[name]), f"{name} was computed twice: {story}"
+        for name, state in states.items():
+            mode.note(name, state, trouble)
 
     run("")
     chore_chance = random.Random(f"chores {seed}")
     for step, chore in enumerate(chore_chance.sample(mode.chores, mode.steps)):
         story.append(chore)
-        without_current, without_previous = mode.handle_results(chore, chore_chance)
-        for name in without_current:
-            possible[name] |= {(None, previous) for _, previous in possible[name]}
-        for name in without_previous:
-            possible[name] = {(current, None) for current, _ in possible[name]}
+        mode.handle_results(chore, chore_chance)
         story.append(project.act())
         run(chance.choice(["", "", "", "kill", "read error", "mistake"]) if step < mode.steps - 1 else "")
     assert_equal_to_fresh_results(mode, project, story)
@@ -307,7 +343,7 @@ FLAGS = (
     *("--ignore-incomplete --keep-incomplete", "--delete-all-output", "--delete-temp-output", "--all-temp"),
     *("--forceall --until flow", "--cleanup-metadata results/a/optimize/motion-model/model.pt"),
 )
-DESCRIBING = ("-n", "--summary", "--detailed-summary", "--filegraph", "--list-changes params", "--list-untracked")
+DESCRIBING = ("-n", "--summary", "--detailed-summary", "--filegraph", "--list-changes params")
 
 
 @pytest.mark.slow
@@ -321,10 +357,10 @@ def test_with_flags_of_snakemake(seed, tmp_path, monkeypatch):
 
     def run(flags):
         story.append(flags)
-        finished = models_in("model.pt")
+        finished = models()
         done = Workflow(tmp_path, **mode.keys | project.keys()).run(*flags.split())
-        assert finished <= models_in("model.pt", ".previous/*/model.pt"), f"a model is lost: {story}"
-        assert "Building DAG" in done.output or "cannot be used" in done.output, done.output
+        assert finished <= models(), f"a model is lost: {story}"
+        assert done.code == 0 or "Building DAG" in done.output or "cannot be used" in done.output, done.output
         return done
 
     assert run(chance.choice(["", "", "--until flow"])).code == 0

@@ -42,9 +42,8 @@ def test_a_streamed_video_gives_the_results_of_a_stored_one(workspace):
     shown[1].close()
 
     stored.configure(**KEYS, **LONG)  # as if an earlier release had stored it
-    assert not {"frames", "scan", "extract"} & set(
-        stored.finished("--dry-run", "--", "results/clip/frames/frames.npy", "results/clip/frames/video.json").rules
-    )
+    assert stored.finished("--dry-run").jobs == []
+    assert stored.finished("--dry-run", "--", "results/clip/frames/video.json").jobs == []
 
     streamed.configure(**LONG, methods=["draft", "chain"])
     assert streamed.finished().jobs == ["extract clip", "report", "tracks clip chain"]

@@ -25,7 +25,6 @@ from everypoint.data.video.sources.badja import is_joints, read_joints
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 from everypoint.pipeline.clip.footage import Footage
-from everypoint.pipeline.clip.label_arguments import check_stride
 from everypoint.pipeline.clip.objects import objects_in
 from everypoint.pipeline.clip.queries import Queries, grid_queries, masks_of, place_points, refill_of
 from everypoint.pipeline.jobs import costs
@@ -66,6 +65,7 @@ def collect(
     from everypoint.data.video.calibration import completed
     from everypoint.data.video.sidecars import read_annotations
     from everypoint.evaluate.protocol import queries_from_annotations
+    from everypoint.pipeline.clip.label_arguments import check_stride
 
     truth = read_annotations(entry, meta)
     labels = entry.queries and read_labels(entry.queries, completed(meta, entry), entry)

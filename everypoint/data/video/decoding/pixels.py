@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import cv2
 import numpy as np
 
 from everypoint.errors import InputError
@@ -38,6 +37,8 @@ def resize_frame(frame: np.ndarray, size: tuple[int, int]) -> np.ndarray:
 
     Raster coordinates are multiplied by the scale, as in :func:`everypoint.geometry.scale_raster`.
     """
+    import cv2  # planning does without it
+
     height, width = frame.shape[:2]
     shrunk = (min(size[0], height), min(size[1], width))
     if shrunk != (height, width):

@@ -38,4 +38,5 @@ def _unless_keyed(compare: Callable[..., Any], unchanged: Any) -> Callable[..., 
 
 
 def _is_keyed(job: Any) -> bool:
-    return bool(rule_of(job)) and hasattr(job.rule.params, "keyed")
+    """Whether it is one of our jobs that get a key, alone or among their arguments. Those that train PIPs++ do not."""
+    return bool(rule_of(job)) and not {"keyed", "arguments"}.isdisjoint(job.rule.params.keys())

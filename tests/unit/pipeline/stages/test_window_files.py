@@ -6,6 +6,7 @@ import pytest
 import everypoint
 from everypoint.base.artifacts.long_tracks import load_long_tracks
 from everypoint.base.artifacts.video import load_meta
+from everypoint.geometry import scale_index
 from everypoint.motion import fit
 from tests.unit.motion.inputs.long_tracks.made import small
 from tests.workflow.conftest import SIZE, add_scene, truth_of
@@ -26,7 +27,8 @@ def test_windows_read_their_frames_of_the_users_files(tmp_path, monkeypatch):
         meta, tracks = load_meta(frames), load_long_tracks(data)
         starts.append(meta.start)
         assert np.array_equal(np.load(prior), depth[meta.start : meta.start + meta.frames])
-        np.testing.assert_allclose(tracks.xy[tracks.first == 0, 0], xy[meta.start], atol=1e-3)  # float32
+        first = scale_index(tracks.xy[tracks.first == 0, 0], tracks.size, SIZE)  # small frames are enlarged
+        np.testing.assert_allclose(first, xy[meta.start], atol=1e-3)  # float32
         optimize(data, frames, preset, folder, device, seed, prior, *more)
 
     monkeypatch.setattr(fit, "optimize", checking)
