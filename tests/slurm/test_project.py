@@ -24,6 +24,7 @@ def test_the_chain_ends_in_a_scored_report(workspace):
     typed(folder.folder, [f"{check} --stages=matches"])
     folder.names_its_files, folder.profile = False, shlex.split(run)[1:]
     folder.on_slurm(modules=None)
-    assert {row["video"] for row in rows_of(folder.results / "metrics.csv") if row["average_jaccard"]} == set(VIDEOS)
+    scored = {row["video"] for row in rows_of(folder.results / "metrics.csv") if row["average_jaccard"]}
+    assert scored == {*VIDEOS, ""}  # the last rows have the means
     assert len(list(folder.folder.glob("results/*/filter/*/filter.json"))) == len(VIDEOS)
     assert "SLURM job" in (folder.results / "alpha/logs/optimize.omnimotion-raft.log").read_text()

@@ -255,7 +255,7 @@ def test_the_driver_dies_and_its_job_lives_on(alone, expected):
     assert sha256(alone.tracks("alpha", "motion-model")) == expected["alpha"]
     assert all("JobState=COMPLETED" in alone.cluster.shown(job) for job in (old, new))
     log = (alone.results / "alpha" / "logs" / "optimize.motion-model.log").read_text()
-    assert "restored from" in log
+    assert "done by the process that this one has waited for" in log
 
 
 def test_two_drivers_on_one_store_fit_once_although_a_job_is_preempted(workspace, alone, expected):

@@ -15,7 +15,7 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from everypoint.base.numerics import bilinear
-from everypoint.base.numerics.reproducible import linear
+from everypoint.base.numerics.reproducible import linear, one_thread
 from everypoint.config.models import Cadex, Planes
 from everypoint.motion.cadex.features import FractionGrid, Plane, TimeGrid
 from everypoint.motion.cadex.monotone import PARAMETERS, piecewise_linear
@@ -119,7 +119,11 @@ class Bijection(Chain):
         bags, bag_weights = torch.stack([*rows, first + frame]).T, torch.stack([*weights, torch.ones_like(a)]).T
         hidden = F.leaky_relu_(F.embedding_bag(bags, block.table, mode="sum", per_sample_weights=bag_weights), SLOPE)
         second = F.leaky_relu_(linear(hidden, block.middle, block.middle_bias), SLOPE)
-        return torch.addmm(block.last_bias[:, None], block.last, second.T).sigmoid_()
+        last = functools.partial(torch.addmm, block.last_bias[:, None], block.last, second.T)
+        if torch.is_grad_enabled():
+            return last().sigmoid_()
+        with one_thread(second):  # as in a fit, since the last bit of this thin product depends on the threads
+            return last().sigmoid_()
 
 
 class CadexBijection(Bijection):
