@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.base.artifacts.runs.key import Key
@@ -125,7 +125,7 @@ def _matches(preset: ModelPreset) -> Job:
 def _source_tracks(preset: ModelPreset, name: str) -> Job:
     if name == "cotracker":  # its threshold belongs to the filter, so that another one does not track again
         default = {"cycle_threshold": CotrackerMatches.model_fields["cycle_threshold"].default}
-        preset = changed_preset(preset, {"sparse": {name: default}}, name)
+        preset = cast(ModelPreset, changed_preset(preset, {"sparse": {name: default}}, name))
     source, file = preset.sparse.sources[name], _track_file(preset) if name == "tracks" else None
     options, runtime = {"source": {name: source.depends()}}, {"source": {name: source.runtime()}}
     return _with_settings(Job("source_tracks", name, preset, options, runtime, {}, file), preset, f"sparse.{name}")

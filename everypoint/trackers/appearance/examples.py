@@ -79,7 +79,7 @@ class Examples(NamedTuple):
             centre = random.random(2) * self.frames.shape[2:0:-1]
         angle = random.uniform(-180, 180) if random.random() < TURNED_SHARE else random.normal(0, ANGLE_DEGREES)
         warp = cv2.getRotationMatrix2D((0, 0), angle, np.exp(random.normal(0, ZOOM)))
-        warp[:, :2] += random.normal(0, SHEAR, (2, 2))
+        warp[:, :2] = warp[:, :2] + random.normal(0, SHEAR, (2, 2))
         warp[:, 2] = CROP_PX / 2 - warp[:, :2] @ centre
         crop = cv2.warpAffine(self.frames[t], warp, (CROP_PX, CROP_PX), borderMode=cv2.BORDER_REPLICATE)
         lit = crop * np.float32(np.exp(random.normal(0, GAIN))) + np.float32(random.normal(0, OFFSET_LEVELS))

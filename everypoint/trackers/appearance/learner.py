@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
@@ -52,7 +52,8 @@ class Learner:
 
     def save(self, path: Path, labels: Corrections) -> None:
         """Write the peaks of these labels, or an empty file if they are too few."""
-        atomic.save_npz(path, **({self._digest(labels): self.peaks(labels)} if are_enough(labels) else {}))
+        arrays: dict[str, Any] = {self._digest(labels): self.peaks(labels)} if are_enough(labels) else {}
+        atomic.save_npz(path, **arrays)
 
     def _digest(self, labels: Corrections) -> str:
         """Identifies the peaks among those of these frames."""

@@ -313,8 +313,9 @@ class Preparation(FlowPreparation):
         owner = times[0] if cropped else None  # a region belongs to one step, but all steps share the whole frames
         cache_keys = [(owner, t) for t in times]
         offset = -int(np.searchsorted(self.key_times, times[0])) % options.every
-        cache = {"cache": self._semantic_frames, "names": cache_keys, "offset": offset}
-        keys = LiveKeyFrames(inputs.frames, options, self._device, self._note_missing_weights, **cache)
+        keys = LiveKeyFrames(
+            inputs.frames, options, self._device, self._note_missing_weights, self._semantic_frames, cache_keys, offset
+        )
         return replace(inputs, key_frames=keys)
 
     def _note_missing_weights(self) -> None:

@@ -73,7 +73,8 @@ def read(source: Source) -> Labels | None:
     if len(last) < len(rows):
         log.warning("%s has several rows of a point in one frame; the last one counts", source.name)
     for (name, t), (row, xy) in last.items():
-        found.add(found.point("", name), t, *(geometry.raster_to_index(xy) if row.area else xy), row.visible)
+        x, y = geometry.raster_to_index(xy) if row.area else xy
+        found.add(found.point("", name), t, x, y, row.visible)
     return found.labels()
 
 

@@ -45,8 +45,9 @@ def slurm_settings() -> Any:
 def find_files_of_profiles() -> None:
     """Make the paths of files beside a profile absolute, which Snakemake no longer finds after ``--directory``."""
     api = next(filter(None, _callers_values("workflow_api")), None)
-    start = api and api._workdir_handler.olddir
-    for settings in filter(None, (command_line(), *_callers_values("executor_settings")) if start else ()):
+    if not (api and (start := api._workdir_handler.olddir)):
+        return
+    for settings in filter(None, (command_line(), *_callers_values("executor_settings"))):
         for name, value in vars(settings).items():
             if isinstance(value, str | Path) and not os.path.exists(value) and os.path.isfile(Path(start, value)):
                 setattr(settings, name, type(value)(Path(start, value)))
