@@ -85,7 +85,11 @@ def camera_script(geometry: Geometry, shot: Shot, first: int) -> str:
 
 
 def _timing(geometry: Geometry) -> tuple[float, np.ndarray]:
-    """The rate at which the video plays, and the number [T] of each frame then, from 0."""
+    """The rate at which the video plays, and the number [T] of each frame then, from 0.
+
+    Frames with times of their own, as at a variable rate, get fractional numbers. A ``playback_fps`` means that the
+    video does not play at the speed at which it was taken, so that those times do not apply.
+    """
     meta = geometry.meta
     if "times" in meta and "playback_fps" not in meta:
         rate = steady_rate(np.divide(meta["times"], meta["stride"]).tolist())

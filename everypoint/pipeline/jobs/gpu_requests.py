@@ -35,7 +35,11 @@ def requested_gpus(resources: Mapping[str, Any]) -> tuple[int, str | None]:
 
 
 def in_site_form(resources: Mapping[str, Any]) -> dict[str, Any]:
-    """Rewrite a job's request for GPUs in the form that the profile uses. A job without GPUs loses all about them."""
+    """Rewrite a job's request for GPUs in the form that the profile uses. A job without GPUs loses all about them.
+
+    ``gpu`` is what the rule needs. The profile's ``gpu_model``, ``gres`` and ``slurm_extra`` tell how the site asks for
+    it. If they name a larger number, such as of shares of a GPU, that number stays.
+    """
     request = dict(resources)
     own_model, _, number = str(request.get("gpu") or 0).rpartition(":")  # as in sbatch, it may be "a100:1"
     if not number.isdigit():

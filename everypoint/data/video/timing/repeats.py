@@ -55,10 +55,10 @@ class RepeatDetector:
         return change >= MIN_CHANGE and noise <= min(MAX_NOISE, MAX_SHARE * change) and not is_turning
 
     def is_converted(self, repeats: list[int]) -> bool:
-        """Whether the pictures are evenly spaced: the scene changes no more after a repeat than it does elsewhere."""
+        """Whether pictures were taken at even steps but are held for uneven times, as from 24 to 30 per second."""
         pictures = np.setdiff1d(np.arange(len(self._means)), repeats)
         holds, changes = np.diff(pictures), np.take(self._means, pictures[1:])
-        if not repeats or len(set(holds)) < 2:
+        if not repeats or len(set(holds)) < 2:  # with equal holds, their times are right as they are
             return False
         is_long = holds > holds.min()
         return bool(np.median(changes[is_long]) < MAX_STEP_RATIO * np.median(changes[~is_long]))
