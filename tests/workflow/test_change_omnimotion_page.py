@@ -57,7 +57,7 @@ def test_the_functions_are_scored_beside_the_preset_and_fitted_again_after_an_ed
     assert [job for job in again.jobs if job.startswith(("optimize", "long_tracks"))] == ["optimize pan mine"]
     assert "the code of the plug-in steady has changed" in again.output
     assert sha256(folder / "model.pt") != before
-    assert before in map(sha256, work.results.glob(".store/optimize/**/model.pt"))
+    assert before in map(sha256, work.results.glob(".store/keys/optimize/*/model.pt"))
     functions = runpy.run_path(str(code))
     model = everypoint.load_model(folder / "model.pt", plugins={name: functions[name] for name in ("waves", "gelu")})
     assert model.map([40, 30], 0, 1).isfinite().all()  # without its loss and its rule
