@@ -30,7 +30,7 @@ WINE = ["setarch", "--addr-no-randomize", "wine"]
 PYTHON = [*WINE, str(HOME / "python.exe")]
 LINKER = "x86_64-w64-mingw32-ld"
 PACKAGES = ("wine", "wine64", "binutils-mingw-w64-x86-64")
-EXTRA = ("pytest", "h5py", "openexr", "pandas", "tables")  # for the tests, and exports that are written by C libraries
+EXTRA = ("pytest", "h5py", "openexr", "pandas", "sleap-io", "tables")  # for the tests, and for exports
 LIMIT = 600  # s for any command
 # Wine 8 lacks this library, from which pydantic's core takes random numbers. Ours forwards to the older function.
 RANDOM = "LIBRARY bcryptprimitives.dll\nEXPORTS\nProcessPrng = advapi32.SystemFunction036\n"
