@@ -132,7 +132,7 @@ def test_a_changed_file_of_tracks_gives_a_new_model_in_the_same_folder(tmp_path)
         save_still_tracks(tmp_path / "given.npz", kept)
         counts.append(len(fit(steps=2, options=options, folder=tmp_path / "work").network.long_tracks.xy))
     assert counts == [50, 80, 80]
-    assert len(list(tmp_path.glob("work/**/model.pt"))) == 2
+    assert len(list(tmp_path.glob("work/optimize/*/model.pt"))) == 2
 
 
 def test_the_file_of_tracks_beside_a_video_is_found_as_in_the_workflow(tmp_path):

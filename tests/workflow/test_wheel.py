@@ -102,5 +102,5 @@ def test_the_readmes_commands_lead_from_three_videos_to_a_scored_report(everypoi
         assert "WARNING" not in run.stdout + run.stderr
         configure(tmp_path, {"overrides": {"all": SHORT}, "overlay": {"enabled": False}})
     rows = rows_of(tmp_path / "results/metrics.csv")
-    assert {row["video"] for row in rows if float(row["average_jaccard"]) > 0.2} == set(scenes)
+    assert {row["video"] for row in rows if float(row["average_jaccard"]) > 0.2} == {*scenes, ""}  # the mean
     assert "Rejected by the appearance check" in (tmp_path / "results/report.html").read_text("utf-8")
