@@ -65,7 +65,7 @@ def chained_tracks(
                 tracks = LongTracks(xy.astype(np.float32, "C"), visible.copy(), first, appearance, size, luma=luma)
                 tracks = corrected(tracks, queries[:, 0].astype(int), threads)
                 if options.selected:
-                    tracks = WindowSelection(evidence, queries).mend(tracks, options.selected)
+                    tracks = WindowSelection(evidence, queries, found).mend(tracks, options.selected)
                 parts.append(tracks)
     return joined(parts)
 

@@ -10,13 +10,14 @@ from dataclasses import dataclass, replace
 import numpy as np
 
 from everypoint.base.artifacts.long_tracks import LongTracks
-from everypoint.base.track_arrays import batches
+from everypoint.base.track_arrays import TrackArrays, batches
 from everypoint.geometry import length
+from everypoint.motion.inputs.long_tracks.consensus import consensus
 from everypoint.trackers.chaining.evidence import Evidence
 from everypoint.trackers.quick.proposal import Sources
 from everypoint.trackers.quick.selection import Selection
 from everypoint.trackers.quick.video import AllFrames
-from everypoint.trackers.selection.candidates import Candidate, at_rest, tracked, with_camera
+from everypoint.trackers.selection.candidates import Candidate, at_rest, by_neighbours, tracked
 from everypoint.trackers.selection.cues import Cues
 from everypoint.trackers.track_inputs import TrackInputs, needed
 
@@ -24,7 +25,7 @@ RESTING_PX, APART_PX = 1.0, 4.0  # within which a track rests, and from which tw
 MIN_RESTING_SHARE = 0.1  # of all positions under a still camera; most tracks start on what moves
 UNCHANGED_LEVELS = 10  # up to which a pixel has kept its colour
 MIN_FRAMES_SHARE = 0.2  # of a track's visible frames, in which it must be contradicted
-REST_PRIOR = 0.2  # added to the merit of resting where the colour suggests it, since the tracks are chosen for that
+NEIGHBOURS = 32  # whose consensus is a candidate
 TRACKS_AT_ONCE = 1024
 
 
@@ -34,22 +35,19 @@ class WindowSelection:
 
     evidence: Evidence
     queries: np.ndarray
+    chained: TrackArrays  # the tracks before their neighbours have corrected them
 
     def mend(self, tracks: LongTracks, most: int) -> LongTracks:
         """Replace the tracks that the selection puts elsewhere. It sees the ``most`` contradicted ones."""
         xy, visible = tracks.xy.swapaxes(0, 1), tracks.visible.T
-        is_dragged = self._dragged_away(xy, visible)
-        share = _share_of(visible, is_dragged)
+        share = _share_of(visible, self._dragged_away(xy, visible))
         contested = np.argsort(-share, kind="stable")[: min(most, (share > MIN_FRAMES_SHARE).sum())]
         frames = AllFrames.of(TrackInputs(needed(self.evidence.images, "frames")))
         selection = Selection(frames, Cues(frames.inputs.frames, self.evidence.features, self.evidence.store))
         out = replace(tracks, xy=tracks.xy.copy(), visible=tracks.visible.copy())
         for batch in batches(len(contested), TRACKS_AT_ONCE):
             rows = contested[batch]
-            proposal = Sources(frames).propose(self.queries[rows], self._candidates(tracks, rows))
-            rated = selection.rate(proposal)
-            rated.merit[[of.kind for of in proposal.on_keys].index("rest")] += REST_PRIOR * is_dragged[:, rows]
-            found = selection.decide(rated, proposal)
+            found = selection.select(Sources(frames).propose(self.queries[rows], self._candidates(tracks, rows)))
             elsewhere = found.visible & (length(found.tracks - xy[:, rows]) > APART_PX)
             differs = _share_of(visible[:, rows], elsewhere) > MIN_FRAMES_SHARE
             out.xy[rows[differs]] = found.tracks.swapaxes(0, 1)[differs]
@@ -71,14 +69,19 @@ class WindowSelection:
         return (distance > APART_PX) & (change <= UNCHANGED_LEVELS)
 
     def _candidates(self, tracks: LongTracks, rows: np.ndarray) -> list[Candidate]:
-        """The candidates of some tracks: they themselves, and rest under a still camera.
+        """The candidates of some tracks.
 
-        Neither their neighbours nor the outline are among them. On a plain table, the flows drag these too, and they
-        seem to confirm the track.
+        The outline is not among them. On a plain table, the flows drag it too, and it seems to confirm the track.
         """
         xy, visible, queries = tracks.xy[rows].swapaxes(0, 1), tracks.visible[rows].T, self.queries[rows]
-        still_camera = np.tile(np.eye(3), (len(xy), 1, 1))
-        return [tracked("track", xy, visible), at_rest(queries, len(xy)), with_camera(queries, still_camera)]
+        in_video = np.column_stack([tracks.first[rows] + queries[:, 0], queries[:, 1:]])
+        votes = consensus(tracks, in_video, tracks.first[rows], tracks.span, NEIGHBOURS)
+        return [
+            tracked("track", xy, visible),
+            tracked("chained", *self.chained.columns(rows)),
+            by_neighbours(votes.xy.swapaxes(0, 1), None, xy),
+            at_rest(queries, len(xy)),
+        ]
 
 
 def _share_of(visible: np.ndarray, holds: np.ndarray) -> np.ndarray:

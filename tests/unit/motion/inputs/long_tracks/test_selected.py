@@ -28,7 +28,7 @@ def test_most_of_a_plain_table_rests_and_the_arm_still_moves():
     chained, selected = (long_tracks(arm_over_a_table(), count) for count in (0, 600))
     table, arm = right_shares(selected)
     assert right_shares(chained)[0] < 0.1
-    assert table > 0.7  # some of the dragged tracks are not mended
+    assert table > 0.7  # a quarter of the dragged tracks is not mended
     assert arm > 0.8
 
 
