@@ -28,7 +28,7 @@ class BACKEND:
         self.size = frames.shape[1:3]
         return self
     def flows(self, source, targets):
-        return np.float32([np.full((*self.size, 2), (9 * (t - source), 0)) for t in targets])
+        return np.float32([np.full((*self.size, 2), (t - source, 0)) for t in targets])
 
 pan = {"flow": {"kind": "pan"}}
 quick, model = (load_preset(name, {name: pan}) for name in ("quick", "motion-model"))
@@ -37,7 +37,7 @@ assert not quick.stored_flows and not model.stored_flows
 assert model.fitted_size((256, 256)) == (512, 512)
 assert costs.tracks(Size(8, 64, 64), quick, 1).seconds >= 1e6
 found = everypoint.track(np.zeros((4, 32, 32, 3), np.uint8), [(0, 10, 10)], options=pan | {"features": None})
-np.testing.assert_allclose(found.xy[:, 0, 0], 10 + 3 * np.arange(4), atol=0.01)  # the frames were enlarged threefold
+np.testing.assert_allclose(found.xy[:, 0, 0], 10 + np.arange(4) / 3, atol=0.01)  # the frames were enlarged threefold
 
 BACKEND.flows = lambda self, _, targets: np.full((len(targets), *self.size, 2), np.nan)
 found = everypoint.track(np.zeros((4, 32, 32, 3), np.uint8), [(0, 10, 10)], options=pan | {"features": None})
