@@ -63,7 +63,7 @@ class Kept:
         self._limit = gigabytes * 1e9
         self.folder = cache_entry("view") / digest_of(source)
         self._tracks = self.folder / (TRACKS if preset == DEFAULT_PRESET else f"{preset}-{TRACKS}")
-        self._writing = threading.Lock()
+        self._writing, self._keeping_tracks = threading.Lock(), threading.Lock()
         if self._limit:
             _drop_old(self.folder.parent, self.folder, self._limit)
 
@@ -124,14 +124,10 @@ class Kept:
 
     def keep_tracks(self, board: Board, objects_key: str = "") -> None:
         """Keep the exact tracks, as far as they are known."""
-        with board.changed:
-            if not (found := board.final()):
-                return
-            arrays = fields_of(concatenate_tracks(one.rows for one in found.values()))
-            arrays |= {"rank": np.hstack([one.rank for one in found.values()]), "keys": np.array(list(found))}
-            arrays["anchored"] = np.array(board.anchored or [], np.str_)
-        made = np.array(self._tracker_cache_key())
-        self.write(lambda: atomic.save_npz(self._tracks_file(objects_key), compressed=False, **arrays, made=made))
+        with self._keeping_tracks:  # or else a slow thread would replace newer tracks with those that it has copied
+            if arrays := _final_arrays(board):
+                arrays["made"] = np.array(self._tracker_cache_key())
+                self.write(lambda: atomic.save_npz(self._tracks_file(objects_key), compressed=False, **arrays))
 
     def _tracks_file(self, objects_key: str) -> Path:
         return self._tracks.with_stem(f"{self._tracks.stem}-{objects_key}") if objects_key else self._tracks
@@ -158,6 +154,18 @@ class Kept:
         except (ResourceError, OSError) as error:
             logger.warning("points and tracks cannot be cached: %s", error)
             self._limit = 0.0
+
+
+def _final_arrays(board: Board) -> dict[str, np.ndarray]:
+    """A copy of the tracks that are final in some frames, as their file holds them; empty if there are none."""
+    with board.changed:
+        if not (found := board.final()):
+            return {}
+        return fields_of(concatenate_tracks(one.rows for one in found.values())) | {
+            "rank": np.hstack([one.rank for one in found.values()]),
+            "keys": np.array(list(found)),
+            "anchored": np.array(board.anchored or [], np.str_),
+        }
 
 
 def digest_of(source: Sequence[object]) -> str:

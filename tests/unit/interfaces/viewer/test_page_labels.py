@@ -153,7 +153,7 @@ def test_wide_pixels_are_shown_wide_and_an_assumed_rate_is_named(visit, moving, 
 @pytest.mark.slow
 def test_drafts_of_many_labels_come_before_the_exact_tracker_answers(moving):
     closed = threading.Event()
-    silent = SimpleNamespace(call=lambda *_: closed.wait() and [], close=closed.set)
+    silent = SimpleNamespace(call=lambda *_, **__: closed.wait() and [], close=closed.set)
     made.OPENED.append(opened := Opened(videos.find_videos(moving)[0], 0, lambda _: silent))
     points = [[Place(t, 5 + n / 99 + 2 * t, 24) for t in range(made.FRAMES) if t != 6 or n] for n in range(1500)]
     marked = [Marked(str(n), places) for n, places in enumerate(points)]

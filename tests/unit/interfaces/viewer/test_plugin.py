@@ -9,6 +9,7 @@ import re
 import signal
 import subprocess
 import sys
+import threading
 
 import cv2
 import numpy as np
@@ -111,6 +112,26 @@ def test_cached_tracks_depend_on_the_content_of_weights_and_frames(pan, tmp_path
         assert is_cached()
         path.write_bytes(path.read_bytes()[::-1])
         assert not is_cached()
+
+
+def test_a_slow_write_to_the_cache_does_not_replace_newer_tracks(pan):
+    board, rows = Board(made.FRAMES), TracksWithError.empty(made.FRAMES, np.float32([[0, 1, 1]]))
+
+    def add_and_keep(x):
+        board.write([key_of([Place(0, x, 1, True)])], 0, rows, Rank.FINAL)
+        kept.keep_tracks(board)
+
+    def inputs():
+        if later.ident is None:
+            later.start()
+            later.join(1)
+        return []
+
+    kept, later = Kept(["pan"], 1, inputs=inputs), threading.Thread(target=add_and_keep, args=[2])
+    add_and_keep(1)
+    later.join()
+    kept.load(found := Board(made.FRAMES))
+    assert len(found.final()) == 2
 
 
 def test_dense_is_still_by_quick(pan, monkeypatch):
