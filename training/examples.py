@@ -43,6 +43,7 @@ USES = {
     "lasting": Use(4, 4, 1),  # each of their steps is an example
     "morphing": Use(4, 5, 0),
     "mounted": Use(7, 6, 0),
+    "backdrop": Use(10, 5, 0),
     "tissue": Use(4, 4, 0),
     "workshop": Use(19, 6, 1, held_out=1),
     "table": Use(16, 6, 1, held_out=1),

@@ -116,6 +116,16 @@ def _mounted(seed: int, random: Random) -> Video:
     return _spoiled(augment.with_mount(augment.zoomed(video, random), QUERIES // 2, random), random)
 
 
+def _backdrop(seed: int, random: Random) -> Video:
+    """Puppets before a resting camera and a wall whose lower part is plain, so that flows see only noise there."""
+    chance = _chance(random, (16, 24)[seed % 2], SMALL)
+    wall, first_row = _still(random, QUERIES, SMALL).at(np.arange(chance.frames)), random.integers(30, 130)
+    wall.frames[:, first_row:] = random.uniform(40, 210) + random.normal(0, 10, 3).clip(-30, 30)
+    video = puppets.before(wall, chance, sources.cutouts())
+    noisy = video.frames + chance.between(1, 8) * random.standard_normal(video.frames.shape, np.float32)
+    return video._replace(frames=noisy.clip(0, 255).round().astype(np.uint8))
+
+
 def _simulated(kind: str, seed: int, _: Random, rate: int = 1) -> Video:
     from training.simulation.video import simulate  # only these need MuJoCo
 
@@ -228,6 +238,7 @@ KINDS: dict[str, Callable[[int, Random], Video]] = {
     "morphing": _morphing,
     "footage": _footage,
     "mounted": _mounted,
+    "backdrop": _backdrop,
     "tissue": lambda _, random: tissue(random, sources.photos()),
     **{kind: functools.partial(_simulated, kind) for kind in ("table", "field", "studio", "workshop")},
     "slow": lambda seed, random: _simulated(("workshop", "table")[seed % 2], seed, random, SLOW_RATE),

@@ -108,13 +108,15 @@ class Sources:
         return self.complete(Queries.of(self._frames, queries), on_keys)
 
     @progress.within(0.0, PROPOSED)
-    def complete(self, points: Queries, on_keys: Sequence[Candidate], *, are_easy: bool = False) -> Proposal:
-        """The same for any points. If they ``are_easy``, the sources of every frame search only a few of them."""
+    def complete(self, points: Queries, on_keys: Sequence[Candidate], is_sure: np.ndarray | None = None) -> Proposal:
+        """The same for any points. Easy ones, which are searched less, tell whether each ``is_sure`` in all frames."""
         extension, chosen = self._frames.extend(on_keys, points.places), points.is_anchored
         is_held = np.zeros(extension.xy.shape[1:3], bool)  # a bounce may lie between two key frames
         is_held[extension.times] = on_keys[0].cue("held")
         track = tracked("track", extension.xy[0], extension.shows(on_keys[0].visible))
-        track = track.with_cues({"held": is_held, "easy": np.full_like(is_held, are_easy)})
+        track = track.with_cues({"held": is_held})
+        if is_sure is not None:
+            track = track.with_cues({"easy": np.ones_like(is_held), "sure": is_sure & ~extension.is_covered[0]})
         rivals, is_disputed = list[Candidate](), np.zeros_like(is_held)
         if chosen.any():
             rivals, is_disputed[:, chosen] = self._rivals(track.part(np.s_[:, chosen]), points.anchors[chosen])

@@ -101,17 +101,21 @@ class Rater:
         """Rate the key frames, and extend these ratings to all frames. Then rate the disputed points with the rivals.
 
         That second rating replaces the first for all candidates where a rival disputes and beats the track. A rival
-        also gets it wherever it lies apart from the track, so that a path can stay on a ball through a gap.
+        also gets it wherever it lies apart from the track, so that a path can stay on a ball through a gap. And it
+        counts where a rival shows a point that the first rating would hide, since that has not seen the rival.
         """
         key_cues, count = self.key_cues(proposal.points, proposal.on_keys), len(proposal.on_keys)
         rated = _in_all_frames(proposal, self._on_key_frames(proposal.points, proposal.on_keys, key_cues))
-        for rows in rows_of(np.any(proposal.is_disputed, 0), max(1, POSITIONS_AT_ONCE // len(proposal.is_disputed))):
+        is_overlooked = np.any([of.visible for of in proposal.rivals], 0) & (rated.merit <= rated.visible_above).all(0)
+        is_overlooked &= ~proposal.is_disputed
+        is_rated_again = np.any(proposal.is_disputed | is_overlooked, 0)
+        for rows in rows_of(is_rated_again, max(1, POSITIONS_AT_ONCE // len(proposal.is_disputed))):
             disputed = proposal.columns(rows)
             again = self._with_rivals(disputed, {name: values[..., rows] for name, values in key_cues.items()})
             is_apart = length(again.xy - again.xy[0]) > APART_UNITS * self.unit
             is_apart[:count] = False
             is_beaten = disputed.is_disputed & (again.merit[count:].max(0) > again.merit[0])
-            rated.put(rows, again, where=is_beaten | is_apart)
+            rated.put(rows, again, where=is_beaten | is_apart | is_overlooked[:, rows])
         return rated
 
     def _on_key_frames(
@@ -137,12 +141,13 @@ class Rater:
     def _add_source_evidence(self, rated: RatedCandidates, proposal: Proposal) -> None:
         """Add what the networks have no cue for, or are known to misjudge.
 
-        A position that is covered between key frames is occluded. An unconfirmed query limits the confidence. A rival's
-        own source votes on its visibility in place of the track's. It may also lower that threshold further, and raise
-        its merit. A point on a bare line may have slid along it.
+        A position that is covered between key frames is occluded, and gives way to a rival that shows the point. An
+        unconfirmed query limits the confidence. A rival's own source votes on its visibility in place of the track's.
+        It may also lower that threshold further, and raise its merit. A point on a bare line may have slid along it.
         """
         count, is_covered = len(proposal.on_keys), proposal.extension.is_covered
         rated.visible_above[:count][is_covered], rated.confidence[:count][is_covered] = np.inf, 0
+        rated.merit[:count][is_covered & proposal.is_disputed] = 0
         highest = np.where(proposal.points.is_confirmed, 1, UNCONFIRMED_CONFIDENCE)
         rated.confidence[:count] = np.minimum(rated.confidence[:count], highest)
         calibration = network.in_use().calibration

@@ -102,8 +102,9 @@ class StepTracker:
         found = TracksWithError.empty(len(self._frames.inputs.frames), points.queries)
         first = [of for of in cheap if of.kind in FIRST_RATED]
         ratings = selection.rater.rate_briefly(queries, first)
-        if len(rows := np.flatnonzero(is_easy := self._is_easy(points, first, ratings))):
-            easy = self._sources.complete(take(queries, rows), _columns(first, rows), are_easy=True)
+        unsure_share = self._is_unsure(points, first, ratings).mean(0)
+        if len(rows := np.flatnonzero(is_easy := points.starts.is_anchored & (unsure_share <= MAX_UNSURE_SHARE))):
+            easy = self._sources.complete(take(queries, rows), _columns(first, rows), is_sure=unsure_share[rows] == 0)
             found.put(rows, selection.decide(selection.rater.rate(easy, ratings.columns(rows)), easy))
             is_easy[rows] = ~easy.is_disputed.any(0)
         if len(rows := np.flatnonzero(~is_easy)):
@@ -111,10 +112,10 @@ class StepTracker:
         template = next(of for of in cheap if of.kind == "template")
         return found, in_all_frames(template.shape, self._frames.keys.times, len(found.tracks))
 
-    def _is_easy(self, points: KeyPast, candidates: Sequence[Candidate], ratings: RatedCandidates) -> np.ndarray:
-        """The points, bool [N], whose best candidate is confident in nearly all key frames that may show them.
+    def _is_unsure(self, points: KeyPast, candidates: Sequence[Candidate], ratings: RatedCandidates) -> np.ndarray:
+        """Where [K, N] a key frame may show a point, but its best candidate is not confident.
 
-        Their track must also agree with the pass of ``live``, if that has run. A textureless point looks right
+        Its track must also agree with the pass of ``live``, if that has run. A textureless point looks right
         anywhere, so it must move with the camera.
         """
         size, track = self._video.evidence.size, candidates[0]
@@ -127,7 +128,7 @@ class StepTracker:
             (camera, is_plain & inside_index(camera.xy, *size)),
         ):
             is_unsure |= counts & (length(other.xy - track.xy) > SAME_UNITS * unit_px(size))
-        return np.asarray(points.starts.is_anchored & (is_unsure.mean(0) <= MAX_UNSURE_SHARE))
+        return np.asarray(is_unsure)
 
     @functools.cached_property
     def _selection(self) -> Selection:

@@ -33,7 +33,8 @@ def open_source(inputs: TrackInputs) -> Source:
         is_confirmed &= keeps_colours(inputs.frames, queries, track.xy)  # a template hardly notices a tiny thing leave
         is_asked = inside_index(track.xy, *size) & ~in_query_frames(queries, len(track.xy))
         is_asked &= in_shots_of(queries, inputs.cuts, len(track.xy))
-        rows = np.flatnonzero((is_asked & ~is_confirmed).any(0) & ~needs_no_search(track, inputs.frames, queries))
+        is_skipped = needs_no_search(track, inputs.frames, queries, "easy")
+        rows = np.flatnonzero((is_asked & ~is_confirmed).any(0) & ~is_skipped)
         xy, is_found, cues = np.full(track.xy.shape, np.nan), np.zeros_like(is_asked), {}
         is_distinct = np.zeros_like(is_asked)
         if things := flights.things_at(queries[rows], track.xy[:, rows]):

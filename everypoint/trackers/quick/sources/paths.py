@@ -20,11 +20,11 @@ MAX_GAP_FRAMES = 12  # longer gaps count as this
 BORDER_PX = 4  # of a frame, in which too little of a template is left
 
 
-def needs_no_search(track: Candidate, frames: np.ndarray, queries: np.ndarray) -> np.ndarray:
-    """The points, bool [N], that are easy, or whose track a template has held for as long as it is inside the frames.
+def needs_no_search(track: Candidate, frames: np.ndarray, queries: np.ndarray, cue: str) -> np.ndarray:
+    """The points, bool [N], whose track always has a ``cue``, or is held by a template while it is inside the frames.
 
     A tiny thing can leave unnoticed, so the colours under the track must not change either. Under a template, which
-    is exact, successive frames are compared. An easy track may be a little off, so its middle is compared with its
+    is exact, successive frames are compared. Any other track may be a little off, so its middle is compared with its
     surroundings.
     """
     is_inside = inside_index(track.xy - BORDER_PX, *np.subtract(frames.shape[1:3], 2 * BORDER_PX))
@@ -32,9 +32,9 @@ def needs_no_search(track: Candidate, frames: np.ndarray, queries: np.ndarray) -
     if (held := is_inside.any(0) & (track.cue("held") | ~is_inside).all(0)).any():
         stays_inside = (is_inside[:-1] & is_inside[1:])[:, held]
         is_settled[held] = ~(changes_abruptly(frames, track.xy[:, held]) & stays_inside).any(0)
-    if (easy := track.cue("easy").all(0) & ~is_settled).any():
-        has_left = changes_in_middle(frames, queries[easy], track.xy[:, easy]) & is_inside[:, easy]
-        is_settled[easy] = ~has_left.any(0)
+    if (trusted := track.cue(cue).all(0) & ~is_settled).any():
+        has_left = changes_in_middle(frames, queries[trusted], track.xy[:, trusted]) & is_inside[:, trusted]
+        is_settled[trusted] = ~has_left.any(0)
     return is_settled
 
 

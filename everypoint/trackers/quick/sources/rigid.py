@@ -24,7 +24,7 @@ def open_source(inputs: TrackInputs) -> Source:
     def propose(queries: np.ndarray, others: Sequence[Candidate]) -> list[Candidate]:
         track = others[0]
         # A template of the flows cannot confirm a spot: it follows the bone behind an X-ray marker.
-        skips_surfaces = needs_no_search(track, inputs.frames, queries)
+        skips_surfaces = needs_no_search(track, inputs.frames, queries, "sure")
         matches, is_spot = rigid_matches(inputs.frames, queries, track.xy, track.visible, skips_surfaces)
         is_on_twin = on_resting_twin(inputs.frames, np.nan_to_num(matches.xy), queries, OWN_PX)
         is_withdrawn = binary_opening(is_on_twin, np.ones((TWIN_FRAMES, 1)))

@@ -125,7 +125,7 @@ def test_a_point_is_settled_if_it_is_held_in_all_frames_that_show_it():
     leaving = np.where(np.array(PAN) > 0, np.subtract(SIZE[::-1], 8), 8)
     track = track_of(np.float32([(90, 80), (120, 90), leaving] + np.arange(8)[:, None, None] * PAN), held=True)
     track.cue("held")[-1, 1:] = False
-    assert needs_no_search(track, frames, np.insert(track.xy[0], 0, 0, axis=1)).tolist() == [True, False, True]
+    assert needs_no_search(track, frames, np.insert(track.xy[0], 0, 0, axis=1), "easy").tolist() == [True, False, True]
 
 
 def test_a_settled_point_gets_no_rigid_template():
