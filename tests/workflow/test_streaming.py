@@ -43,7 +43,10 @@ def test_a_streamed_video_gives_the_results_of_a_stored_one(workspace):
 
     stored.configure(**KEYS, **LONG)  # as if an earlier release had stored it
     assert stored.finished("--dry-run").jobs == []
-    assert stored.finished("--dry-run", "--", "results/clip/frames/video.json").jobs == []
+    assert (
+        stored.finished("--dry-run", "--", "results/clip/frames/frames.npy", "results/clip/frames/video.json").jobs
+        == []
+    )
 
     streamed.configure(**LONG, methods=["draft", "chain"])
     assert streamed.finished().jobs == ["extract clip", "report", "tracks clip chain"]

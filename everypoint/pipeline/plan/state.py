@@ -271,8 +271,8 @@ class State:
                 self._register()
 
     def _adopt(self, output: Output, wanted: KeyedResult) -> Key | None:
-        """Give its key to a result that an earlier release has made in the same way."""
-        if self._migration.source_of(output) != wanted.folder:
+        """Give its key to a result that an earlier release, or another stage, has made in the same way."""
+        if not (_has_all_frames(wanted) or self._migration.source_of(output) == wanted.folder):
             return None
         if not self.request.writes:
             return wanted.key._replace(files=dict.fromkeys(wanted.outputs or [KEY_FILE], ""))
@@ -314,6 +314,12 @@ class State:
         if verdict.is_valid or verdict.is_damaged:
             return changes.DAMAGED
         return changes.difference(verdict.found, self.plan.key(output))
+
+
+def _has_all_frames(wanted: KeyedResult) -> bool:
+    """Whether the stage frames has written what the stage extract would, before its video counted as long."""
+    found = load_key(wanted.folder / KEY_FILE) if wanted.stage == "extract" else None
+    return found is not None and wanted.is_wanted(found) and set(wanted.outputs) <= found.files.keys()
 
 
 def _is_among(output: Output, names: Collection[str]) -> bool:
