@@ -55,7 +55,7 @@ def run(snakemake: Any, stage: Callable[..., None], **arguments: Any) -> None:
         _note(log, rule, f"its process was killed, most often for lack of memory; {lower}{cure}.")
         final_failure_path(log).unlink(missing_ok=True)
         try:
-            done = waited and all(map(os.path.exists, snakemake.output))
+            done = waited and _is_finished(snakemake)
             failure = None if done else _failure_of(snakemake, stage, arguments)
         finally:
             record_path(log).unlink(missing_ok=True)
@@ -232,6 +232,12 @@ def _alone(log: Path, name: str, fingerprint: str) -> Iterator[bool]:
             yield waited
         finally:
             remove(path, file)
+
+
+def _is_finished(snakemake: Any) -> bool:
+    """Whether a job's outputs exist, with their key if they have one. A killed process may have written only them."""
+    keyed = _parameters(snakemake).get("keyed")
+    return all(map(os.path.exists, snakemake.output)) and (keyed is None or keyed.is_finished())
 
 
 def _fingerprint(snakemake: Any) -> str:

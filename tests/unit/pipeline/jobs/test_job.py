@@ -19,9 +19,11 @@ from snakemake.iocontainers import Namedlist
 
 from everypoint.base.artifacts import atomic, locks, read_errors
 from everypoint.base.artifacts.runs import events
+from everypoint.base.artifacts.runs.key import Key
 from everypoint.base.host import progress
 from everypoint.errors import ArtifactError, InputError
 from everypoint.pipeline.jobs import job
+from everypoint.pipeline.stages.framework.keyed import KeyedResult
 from tests.unit.pipeline.plan.test_other_nodes import failing
 
 
@@ -226,6 +228,13 @@ def waiting(snakemake, other, monkeypatch, finished: bool) -> list[str]:
 def test_under_slurm_it_waits_and_does_nothing_twice(snakemake, other, monkeypatch):
     assert waiting(snakemake, other, monkeypatch, finished=True) == []
     assert "done by the process that this one has waited for" in log_of(snakemake)
+
+
+def test_under_slurm_it_goes_on_when_the_first_was_killed_before_it_wrote_the_key(snakemake, other, monkeypatch):
+    output = Path(snakemake.output[0])
+    snakemake.params["keyed"] = KeyedResult("frames", Key("wanted"), output.parent, [output.name])
+    lock_of(snakemake).write_text(job._fingerprint(snakemake))
+    assert waiting(snakemake, other, monkeypatch, finished=True) == ["again"]
 
 
 def test_under_slurm_it_goes_on_when_the_first_did_not_finish(snakemake, other, monkeypatch):
