@@ -1,4 +1,4 @@
-"""Fits how DINOv2's matches are rated, on the points that the trained selection loses in held-out videos."""
+"""Fits how DINOv2's matches are rated, on the points that the trained selection loses."""
 
 from __future__ import annotations
 
@@ -20,7 +20,8 @@ from training.example_files import FLOAT32, Listed
 from training.fitting import gamma_regression, logistic_regression
 from training.selection_calibration import Decided
 
-KINDS = ("large", "puppets", "crowd")  # with limbs and look-alikes
+# These have limbs and look-alikes. The eight that are held out are too few: they give a better match a lower rating.
+VIDEOS = videos.names(large=8, puppets=8, crowd=8)
 SAME_PART_PX = 32.0  # within which a match is worth showing
 LEFT_BEHIND_SHARE = 1 / 3  # of the points
 

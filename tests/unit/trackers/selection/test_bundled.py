@@ -92,12 +92,12 @@ def test_the_weights_know_exactly_the_cues_that_the_code_computes():
     frames, xy = arm_over_a_table(), carried()
     visible, features = np.ones(xy.shape[:2], bool), FeatureVolume(np.ones((FRAMES, 4, 4, 2), np.float16), (SIDE, SIDE))
     proposed = [tracked(kind, xy, visible) for kind in ("track", "trained")]
-    proposed += [tracked("chained", xy, visible, visible), by_templates(align_templates(frames, ON_ARM, xy))]
+    proposed.append(by_templates(align_templates(frames, ON_ARM, xy)))
     flows = FlowsWithAThing()
     flows.sample = lambda _, __, points: np.zeros_like(points)
     proposed += [by_neighbours(xy, None, xy), at_rest(ON_ARM, FRAMES), with_camera(ON_ARM, STILL)]
     cues = Cues(frames, features, flows).of([*proposed, by_outline(frames, flows, ON_ARM)], ON_ARM)
-    of_others = ("direct", "support ", "rigid", "moving", "fine pass", "coarse pass")  # tested apart
+    of_others = ("support ", "rigid", "moving", "fine pass", "coarse pass")  # tested apart
     own = {"track: exact", "track: held", "track: confidence", "track: of a model", "neighbours: visible share"}
     assert cues.keys() | own == {name for name in network.in_use().names if not name.startswith(of_others)}
 
