@@ -98,24 +98,25 @@ class Rater:
         return cues
 
     def _by_networks(self, proposal: Proposal) -> RatedCandidates:
-        """Rate the key frames, and extend these ratings to all frames. Then rate the disputed points with the rivals.
+        """Rate the key frames, and extend these ratings to all frames. Then rate some points again with the rivals.
 
-        That second rating replaces the first for all candidates where a rival disputes and beats the track. A rival
-        also gets it wherever it lies apart from the track, so that a path can stay on a ball through a gap. And it
-        counts where a rival shows a point that the first rating would hide, since that has not seen the rival.
+        These are the points whose track a rival disputes, or which a rival shows where the first rating would hide
+        them. The second rating replaces the first there, if the rival beats a disputed track, and wherever the track is
+        lost. A rival also gets it where it lies apart from the track, so that a path can stay on a ball through a gap.
         """
         key_cues, count = self.key_cues(proposal.points, proposal.on_keys), len(proposal.on_keys)
         rated = _in_all_frames(proposal, self._on_key_frames(proposal.points, proposal.on_keys, key_cues))
-        is_overlooked = np.any([of.visible for of in proposal.rivals], 0) & (rated.merit <= rated.visible_above).all(0)
-        is_overlooked &= ~proposal.is_disputed
+        is_hidden = (rated.merit <= rated.visible_above).all(0)
+        is_overlooked = is_hidden & np.any([of.visible for of in proposal.rivals], 0) & ~proposal.is_disputed
+        is_lost = ~proposal.extension.shows(proposal.on_keys[0].visible)
         is_rated_again = np.any(proposal.is_disputed | is_overlooked, 0)
         for rows in rows_of(is_rated_again, max(1, POSITIONS_AT_ONCE // len(proposal.is_disputed))):
-            disputed = proposal.columns(rows)
-            again = self._with_rivals(disputed, {name: values[..., rows] for name, values in key_cues.items()})
+            some = proposal.columns(rows)
+            again = self._with_rivals(some, {name: values[..., rows] for name, values in key_cues.items()})
             is_apart = length(again.xy - again.xy[0]) > APART_UNITS * self.unit
             is_apart[:count] = False
-            is_beaten = disputed.is_disputed & (again.merit[count:].max(0) > again.merit[0])
-            rated.put(rows, again, where=is_beaten | is_apart | is_overlooked[:, rows])
+            is_beaten = some.is_disputed & (again.merit[count:].max(0) > again.merit[0])
+            rated.put(rows, again, where=is_beaten | is_apart | (is_overlooked | is_lost)[:, rows])
         return rated
 
     def _on_key_frames(

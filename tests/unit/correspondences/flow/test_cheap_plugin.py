@@ -44,7 +44,8 @@ np.testing.assert_allclose(found.xy[:, 0, 0], 15 + np.arange(4), atol=0.01)
 assert set(asked) == {(96, 96)}  # the frames were enlarged threefold
 
 black = np.zeros_like(video)  # so only the flow can move a point
-np.testing.assert_allclose(everypoint.track(black, [(0, 10, 10)], preset="chain", options=pan).xy[:, 0, 0], 10 + np.arange(4))
+found = everypoint.track(black, [(0, 10, 10)], preset="chain", options=pan)
+np.testing.assert_allclose(found.xy[:, 0, 0], 10 + np.arange(4))
 
 BACKEND.flows = lambda self, _, targets: np.full((len(targets), *self.size, 2), np.nan)
 found = everypoint.track(black, [(0, 10, 10)], options=pan | {"features": None})
