@@ -19,11 +19,12 @@ ENCODER_MB, FRAME_MB, POINT_MB = 82.0, 22.0, 0.076  # per frame in the encoder, 
 
 def call_megabytes(options: CotrackerOptions, frames: int, points: int) -> float:
     """The peak memory of tracking so many points, of which ``points_at_once`` share a call."""
-    held = min(frames, ONLINE_WINDOW_FRAMES) if options.model.endswith("online") else frames
+    in_memory = min(frames, ONLINE_WINDOW_FRAMES) if options.model.endswith("online") else frames
+    in_encoder = in_transformer = min(frames, ONLINE_WINDOW_FRAMES)  # also in CoTracker2, which holds all frames
+    if options.model == "cotracker3-offline":
+        in_encoder, in_transformer = min(frames, ENCODER_FRAMES), frames
     tracked = min(points, options.points_at_once) + SUPPORT_POINTS
-    together = held if options.model == "cotracker3-offline" else min(held, ONLINE_WINDOW_FRAMES)
-    encoded = min(held, ENCODER_FRAMES if options.model == "cotracker3-offline" else ONLINE_WINDOW_FRAMES)
-    return ENCODER_MB * encoded + FRAME_MB * held + POINT_MB * together * tracked
+    return ENCODER_MB * in_encoder + FRAME_MB * in_memory + POINT_MB * in_transformer * tracked
 
 
 def tracking_cost(options: CotrackerOptions, frames: int, points: int) -> Cost:

@@ -39,7 +39,7 @@ def visible_labels(labels: Corrections) -> dict[int, list[Label]]:
 
 
 def stretches_of(labels: Corrections, frames: int) -> list[Stretch]:
-    """The stretches between the visible labels that have unlabelled frames.
+    """Each point's stretches before, between and after its visible labels, except those without unlabelled frames.
 
     >>> labels = Corrections(np.zeros(3, int), np.array([[9, 1, 1], [3, 1, 1], [4, 1, 1]]), np.ones(3, bool))
     >>> [(of.first, of.last) for of in stretches_of(labels, 10)]
@@ -49,7 +49,8 @@ def stretches_of(labels: Corrections, frames: int) -> list[Stretch]:
     for column, own in visible_labels(labels).items():
         for before, after in zip([None, *own], [*own, None], strict=True):
             first, last = int(before[0]) if before else 0, int(after[0]) if after else frames - 1
-            if last - first > bool(before and after):
+            labelled_frames = bool(before) + bool(after)
+            if last - first + 1 > labelled_frames:
                 found.append(Stretch(column, first, last, before, after))
     return found
 

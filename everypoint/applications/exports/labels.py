@@ -103,10 +103,11 @@ def save_labels(path: Path, tracks: Tracks, video: Path, count: int | None = Non
     """Label frames of a video in a project, and return in how many the labels are new.
 
     These are the frames that DeepLabCut has extracted, and others with poses as different as possible, up to ``count``
-    or the project's ``numframes2pick``. Hidden and doubtful points get no label. Our earlier labels are replaced; those
-    that a person has made or changed stay.
+    or the project's ``numframes2pick`` per call. Hidden and doubtful points get no label. Our earlier labels are
+    updated; those that a person has made or changed stay.
     """
-    project, _ = Project(path), pandas()
+    project = Project(path)
+    pandas()  # fails before anything is written if it is missing
     keypoints = [(project.scorer, *keypoint) for keypoint in project.keypoints_of(tracks)]
     sure = tracks.seen & (tracks.confidence >= DOUBTFUL)
     with footage(video, tracks) as frames:
@@ -115,14 +116,15 @@ def save_labels(path: Path, tracks: Tracks, video: Path, count: int | None = Non
         listed = video if folder.path.name == video.stem else copy
         config = project.with_video(listed, tracks.frame_size)
         file = folder.path / f"CollectedData_{project.scorer}.h5"
-        before, numbers = _labelled(file, 3 + project.several), tracks.source_frames.tolist()
+        header_rows = 4 if project.several else 3  # a project of several animals has a row of individuals
+        before, numbers = _labelled(file, header_rows), tracks.source_frames.tolist()
         names, extracted = _image_names(folder.images, numbers), np.isin(numbers, list(folder.images))
-        ours = np.array([name in folder.written and name in before for name in names])
-        free = sure.any(axis=1) & [not before.get(name) and name not in folder.written for name in names]
-        free &= ~np.isin(numbers, list(folder.others))
-        chosen = _varied(tracks, sure, free, extracted, count or int(project.config.get("numframes2pick") or 20))
+        is_ours = np.array([name in folder.written and name in before for name in names])  # from an earlier export
+        is_free = sure.any(axis=1) & [not before.get(name) and name not in folder.written for name in names]
+        is_free &= ~np.isin(numbers, list(folder.others))  # their extracted images are cropped, or show something else
+        chosen = _varied(tracks, sure, is_free, extracted, count or int(project.config.get("numframes2pick") or 20))
         rows = dict(before)
-        for t in sorted({*chosen, *np.flatnonzero(ours).tolist()}):
+        for t in sorted({*chosen, *np.flatnonzero(is_ours).tolist()}):
             places = zip(keypoints, geometry.raster_to_index(tracks.xy[t]).tolist(), sure[t], strict=True)
             new = {part: {(*part, "x"): x, (*part, "y"): y} if seen else {} for part, (x, y), seen in places}
             rows[names[t]] = folder.replace(names[t], before.get(names[t], {}), new)

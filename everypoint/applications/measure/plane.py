@@ -121,7 +121,7 @@ def followed(
 
 
 def _in_picture(tracks: Tracks) -> np.ndarray:
-    """The tracks that were not started on a black bar, bool [N]; if there are many, not beside one either."""
+    """The tracks that start clear of the black bars, bool [N]; if these are few, all in the picture; if none, all."""
     if "picture" not in tracks.meta:
         return np.ones(len(tracks.queries), bool)
     box, (height, width) = np.reshape(tracks.meta["picture"], (2, 2)), tracks.frame_size
@@ -129,7 +129,10 @@ def _in_picture(tracks: Tracks) -> np.ndarray:
     inward = np.stack([tracks.queries[:, 1:] - box[0], box[1] - tracks.queries[:, 1:]], axis=1)
     distance = np.where(barred, inward, np.inf).min(axis=(1, 2))
     clear = distance > EDGE * width / tracks.meta.get("working_size", tracks.frame_size)[1]
-    return clear if clear.sum() >= MANY else (distance >= 0) | (distance < 0).all()
+    if clear.sum() >= MANY:
+        return clear
+    is_inside = distance >= 0
+    return is_inside if is_inside.any() else np.ones_like(is_inside)
 
 
 def _in_stored_pixels(matrices: np.ndarray, tracks: Tracks) -> np.ndarray:

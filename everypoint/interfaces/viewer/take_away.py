@@ -71,10 +71,11 @@ def taken(video: Opened, sent: SentExport) -> tuple[str, BinaryIO] | str:
 def _in_panel(video: Opened, sent: SentExport, preset: str) -> list[SentPoint]:
     """The run's tracks of a preset in their order, with the user's corrections, removals and further points."""
     ids = list(map(str, video.run.tracks(preset).query_ids))
-    stored, gone = set(ids), {*sent.replaced, *(point.source[1] for point in sent.points if point.source)}
-    points = {name: SentPoint.model_construct(id=name, places=[], source=(preset, name)) for name in ids}
-    own = {point.id: point for point in sent.points if not point.source or point.source[1] in stored}
-    return [point for name, point in (points | own).items() if name in own or name not in gone]
+    # The source of a point is the preset and the id of the stored track that it continues.
+    superseded = {*sent.replaced, *(point.source[1] for point in sent.points if point.source)}
+    stored = {name: SentPoint.model_construct(id=name, places=[], source=(preset, name)) for name in ids}
+    edited = {point.id: point for point in sent.points if not point.source or point.source[1] in stored}
+    return [point for name, point in (stored | edited).items() if name in edited or name not in superseded]
 
 
 def stmaps(video: Opened, frame: int, model: str = "") -> tuple[str, BinaryIO]:

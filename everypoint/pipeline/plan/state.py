@@ -101,7 +101,11 @@ class State:
     # ------------------------------------------------------------------------------------------ input functions
 
     def trigger(self, stage: str, wildcards: Any, *, restoring: bool = False) -> dict[str, str]:
-        """The further input of a stage's job, or of the job that restores its result."""
+        """An extra input that steers a stage's rule, or with ``restoring`` the rule that restores its result.
+
+        ``NEVER`` disables the rule, and a newer path forces it. Without either, it runs if an output is missing.
+        At most one of the two rules is enabled.
+        """
         if not self._workflow.is_main_process:
             return {}
         output, request = self.plan.output(stage, wildcards), self.request
@@ -113,7 +117,8 @@ class State:
             self.may_restore and has_rule(RESTORE + stage) and not (request.describes or request.selects_rules)
         )
         is_needed = request.describes or is_named or not verdict.is_current
-        if not is_needed or restoring != (verdict.is_stored and may_restore):
+        should_restore = verdict.is_stored and may_restore
+        if not is_needed or restoring != should_restore:
             return {"state": NEVER}
         return {"state": self._newer_than(output.paths)} if verdict.has_files and not verdict.is_valid else {}
 

@@ -75,14 +75,17 @@ def _parts(plan: Plan, name: str, key: str) -> Iterable[Options]:
 
 
 def finding_optional_weights(assets: str | None, *, download: bool) -> Callable[[], bool]:
-    """A function that tells whether jobs will have the optional weights. Without ``download``, it assumes one."""
+    """A function that tells whether jobs will have the optional weights. It may ``download`` them."""
 
     def finds() -> bool:
-        if has_optional_weights(assets, download=False) or is_offline():
-            return has_optional_weights(assets, download=False)
-        if download:
-            _announce_download(registry()[DEFAULT_WEIGHTS])
-        return not download or has_optional_weights(assets)
+        if has_optional_weights(assets, download=False):
+            return True
+        if is_offline():
+            return False
+        if not download:  # a dry run assumes that the download will succeed
+            return True
+        _announce_download(registry()[DEFAULT_WEIGHTS])
+        return has_optional_weights(assets)
 
     return finds
 

@@ -87,20 +87,21 @@ class Examples(NamedTuple):
         return lit, xy.astype(np.float32), self.trust[t]
 
 
-def _chosen_frames(labels: Corrections, count: int) -> tuple[np.ndarray, np.ndarray, int]:
-    """The labelled frames to learn from, these with unlabelled ones beside them, and how far those may be away.
+def _chosen_frames(labels: Corrections, frame_count: int) -> tuple[np.ndarray, np.ndarray, int]:
+    """Choose the frames to learn from.
 
-    Each point keeps a frame with a visible label, however many frames are labelled.
+    Returns the labelled ones, the same together with a sample of unlabelled ones nearby, and the reach of that sample
+    in frames. Each point keeps a frame with a visible label, however many frames are labelled.
     """
     times = labels.places[:, 0].astype(int)
     labelled = _evenly(np.unique(times))
-    shown = labels.column[labels.visible & np.isin(times, labelled)]
-    is_missed = labels.visible & ~np.isin(labels.column, shown)
+    covered_points = labels.column[labels.visible & np.isin(times, labelled)]
+    is_missed = labels.visible & ~np.isin(labels.column, covered_points)
     one_per_point = np.unique(labels.column[is_missed], return_index=True)[1]
     labelled = np.union1d(labelled, times[is_missed][one_per_point])
     labels_per_point = np.isin(times, labelled).sum() / (labels.column.max() + 1)
     reach = int(np.clip(GUESSED_FRAMES / labels_per_point, *REACH_FRAMES))
-    in_reach = np.unique((labelled[:, None] + np.arange(-reach, reach + 1)).clip(0, count - 1))
+    in_reach = np.unique((labelled[:, None] + np.arange(-reach, reach + 1)).clip(0, frame_count - 1))
     return labelled, np.union1d(labelled, _evenly(np.setdiff1d(in_reach, labelled))), reach
 
 

@@ -97,13 +97,18 @@ class StepTracker:
         return self._sources.complete(points.for_selection(), _candidates(self._expensive, points, cheap))
 
     def _propose_and_select(self, points: KeyPast) -> tuple[TracksWithError, np.ndarray]:
-        """The tracks of some points, and the shapes [T, N, 2, 2] of their templates."""
+        """The tracks of some points, and the shapes [T, N, 2, 2] of their templates.
+
+        Easy points are decided from a brief rating of the cheap candidates. All others get every source, and so does an
+        easy point whose track a rival disputes.
+        """
         selection, queries, cheap = self._selection, points.for_selection(), self.propose_cheaply(points)
         found = TracksWithError.empty(len(self._frames.inputs.frames), points.queries)
         first = [of for of in cheap if of.kind in FIRST_RATED]
         ratings = selection.rater.rate_briefly(queries, first)
         unsure_share = self._is_unsure(points, first, ratings).mean(0)
-        if len(rows := np.flatnonzero(is_easy := points.starts.is_anchored & (unsure_share <= MAX_UNSURE_SHARE))):
+        is_easy = points.starts.is_anchored & (unsure_share <= MAX_UNSURE_SHARE)
+        if len(rows := np.flatnonzero(is_easy)):
             easy = self._sources.complete(take(queries, rows), _columns(first, rows), is_sure=unsure_share[rows] == 0)
             found.put(rows, selection.decide(selection.rater.rate(easy, ratings.columns(rows)), easy))
             is_easy[rows] = ~easy.is_disputed.any(0)

@@ -35,6 +35,7 @@ CACHED_FILES = 1024
 MAX_NOTES = 10
 COMPARED_FRAMES = 4  # at the start of a file that may overlap with the one before
 MAX_OVERLAP_SECONDS = 30.0
+MAX_ROUNDING_FRAMES = 2  # by which the headers of seamless files may seem to overlap
 
 _cached_header = cached_per_file(CACHED_FILES)(header_of)
 
@@ -78,8 +79,11 @@ def may_overlap(entry: Entry) -> bool:
     """Whether the headers and names of joined videos suggest that one repeats the last frames of another."""
     with contextlib.suppress(InputError):  # TIFF files, or a video whose job explains the error
         for before, after in itertools.pairwise(map(_cached_header, entry.files)):
-            seconds = (before.duration or 0) - before.start * (before.container == "matroska/webm")
-            if gap_between(before, after, seconds, entry.clock).seconds < -2 / (before.fps or STILL_FPS):
+            seconds = before.duration or 0
+            if before.container == "matroska/webm":  # its duration includes the time before its start
+                seconds -= before.start
+            overlap_frames = -gap_between(before, after, seconds, entry.clock).seconds * (before.fps or STILL_FPS)
+            if overlap_frames > MAX_ROUNDING_FRAMES:
                 return True
     return False
 

@@ -43,7 +43,9 @@ class NoVideoError(Exception):
 class Source:
     """An opened file or stream. Its public methods are the requests.
 
-    Attributes:
+    Args:
+        container: PyAV's.
+        number: the index of the video stream; None for the largest.
         findings: what was noticed while reading; the fields of :class:`.process.Log`.
     """
 
@@ -56,10 +58,11 @@ class Source:
         largest = max(videos, key=lambda video: video.cctx.width * video.cctx.height)
         self.video = largest if number is None else container.streams[number]
         self._codec, self._unit = self.video.cctx, _fraction(self.video.time_base)
-        is_joinable = container.format.flags & av.format.Flags.ts_discont.value
-        self.start = _rounded((self.video.start_time or 0) * self._unit / MICROSECOND)
-        is_own = is_joinable and self.video.start_time is not None  # these count from the start of the video
-        self._origin = _rounded((self.start if is_own else container.start_time or 0) * MICROSECOND / self._unit)
+        self.start = _rounded((self.video.start_time or 0) * self._unit / MICROSECOND)  # in microseconds
+        # Time 0 is the container's start. In a discontinuous format, such as MPEG-TS, it is that of the video stream.
+        is_discontinuous = container.format.flags & av.format.Flags.ts_discont.value
+        zero = self.start if is_discontinuous and self.video.start_time is not None else container.start_time or 0
+        self._origin = _rounded(zero * MICROSECOND / self._unit)  # in ticks of the stream
 
     def _stamp(self, ticks: int | None) -> int | None:
         return None if ticks is None else _rounded((ticks - self._origin) * self._unit / MICROSECOND)

@@ -27,6 +27,15 @@ class Gap(NamedTuple):
     conflict: str = ""  # why the gap is unknown
 
 
+class _Reading(NamedTuple):
+    """What one clock tells about two successive files."""
+
+    clock: str
+    between_starts: float  # seconds
+    slack: float  # by which it may be off
+    doubt: str = ""  # why it is unreliable
+
+
 def gap_between(before: Stream, after: Stream, seconds: float, clock: str) -> Gap:
     """The gap after a file that lasts for ``seconds``. ``clock`` is the option ``frames.clock``.
 
@@ -37,7 +46,7 @@ def gap_between(before: Stream, after: Stream, seconds: float, clock: str) -> Ga
     if clock == "none" or chapters_on == 1:  # also in a time-lapse, whose clock runs faster than its frames
         return Gap()
     names = f"{shown(before.path.name)} and {shown(after.path.name)}"
-    for source, step, slack, doubt in _steps(before, after, seconds, clock):
+    for source, step, slack, doubt in _clock_readings(before, after, seconds, clock):
         gap = step - seconds
         told = f"{gap:.6g} s pass between {names}" if gap > 0 else f"{names} overlap by {-gap:.3g} s"
         told += f" by their {source}"
@@ -51,18 +60,18 @@ def gap_between(before: Stream, after: Stream, seconds: float, clock: str) -> Ga
     return Gap()
 
 
-def _steps(before: Stream, after: Stream, seconds: float, clock: str) -> Iterator[tuple[str, float, float, str]]:
-    """The clocks that differ between two files, the best first: name, seconds between the starts, slack, doubt."""
+def _clock_readings(before: Stream, after: Stream, seconds: float, clock: str) -> Iterator[_Reading]:
+    """What each clock that differs between two files tells, the best first. The first file lasts for ``seconds``."""
     frame = 1 / (before.fps or 25)
     if clock in ("auto", "exif") and (step := after.start - before.start) > min(MAX_DELAY_SECONDS, seconds / 2):
-        yield "time stamps", step, SLACK_FRAMES * frame, ""
+        yield _Reading("time stamps", step, SLACK_FRAMES * frame)
     named = clock_in([before.path.stem, after.path.stem], clock) if clock != "exif" else None
     if named and (step := named.seconds[1] - named.seconds[0]):
         (before_at, after_at), slack, leap = named.seconds, max(CLOCK_SLACK_SECONDS, named.resolution), step - seconds
         if abs(abs(leap) - HOUR_SECONDS) <= slack and is_change_of_clocks(named.origin, before_at, after_at, leap):
-            step -= HOUR_SECONDS if leap > 0 else -HOUR_SECONDS
-        yield "names", step, slack, named.doubt if clock == "auto" else ""
+            step -= HOUR_SECONDS if leap > 0 else -HOUR_SECONDS  # daylight saving time has begun or ended
+        yield _Reading("names", step, slack, named.doubt if clock == "auto" else "")
     if clock in ("auto", "exif") and before.created and after.created and (step := after.created - before.created) > 0:
         if abs(step - (after.duration or 0)) < CLOCK_SLACK_SECONDS:  # phones note the end of a video, not its start
             step = seconds
-        yield _CREATION, step, CLOCK_SLACK_SECONDS, ""
+        yield _Reading(_CREATION, step, CLOCK_SLACK_SECONDS)

@@ -15,8 +15,9 @@ from everypoint.geometry import inside_index
 def filled(tracks: LongTracks, motion: KeyMotion, appearance: np.ndarray) -> LongTracks:
     """The ``tracks`` of key frames in all frames of the video, which have the features ``appearance``.
 
-    All long tracks cover equally many frames, but windows of equally many key frames do not. So the tracks of a longer
-    window are shared out among overlapping parts of it, and slow stretches have fewer tracks per frame.
+    ``LongTracks`` needs one common length, but windows of equally many key frames differ in their duration. So all are
+    cut to the shortest: a longer window is split into parts that overlap by at least half, and each of its tracks goes
+    to one part. Slow stretches therefore have fewer tracks per frame.
     """
     times, firsts = motion.times(range(len(appearance))), np.unique(tracks.first)
     span, parts = int((times[firsts + tracks.span - 1] - times[firsts]).min()) + 1, []

@@ -168,11 +168,16 @@ class TaskMaker:
         return _Resolved(config, options, [step for step in steps if step.stage.files or step.stage.excerpt])
 
     def _share(self, video: Video) -> _Shared:
-        steps, digests = self._steps_of(video), []
-        for lacks_weights in (lambda *_: False, lambda *_: not self._has_weights()):
-            keys = Keys(lacks_weights, frames=Key("any"), reads_clips=False)
-            digests.append(fingerprint_of([keys.of(step).digest for step in steps]))
-        return _Shared(steps, {step.stage.name: keys.of(step) for step in steps}, digests[1], digests[0])
+        """What all clips with the options of this one have in common. Each adds the key of its frames later."""
+        steps, any_frames = self._steps_of(video), Key("any")
+        actual = Keys(lambda *_: not self._has_weights(), frames=any_frames, reads_clips=False)
+        with_weights = Keys(lambda *_: False, frames=any_frames, reads_clips=False)
+        return _Shared(
+            steps,
+            keys={step.stage.name: actual.of(step) for step in steps},
+            digest=fingerprint_of([actual.of(step).digest for step in steps]),
+            with_weights=fingerprint_of([with_weights.of(step).digest for step in steps]),
+        )
 
     def _steps_of(self, video: Video) -> list[Step]:
         """All steps of a clip, in the order in which their files are hashed."""

@@ -54,7 +54,10 @@ class Runner:
             self._frames /= fingerprint_of([footage.meta.as_json(), frames and frames.digest])[:12]
 
     def made(self, step: Step) -> str:
-        """The path of a step's first output, which is made with all its inputs unless it is there."""
+        """Compute a step and its inputs unless they exist, and return the path of its first output.
+
+        A stage without declared outputs writes a folder per shard. Here it runs as a single shard.
+        """
         stage, shard = step.stage, "" if step.stage.outputs else ONE_SHARD
         key = self._keys.of(step) if self._store else Key(step.key)
         place = self._folder / stage.name / key.digest

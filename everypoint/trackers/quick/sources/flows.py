@@ -45,11 +45,15 @@ def open_source(video: KeyVideo) -> KeySource:
 
 
 def _template_fits(video: KeyVideo, past: KeyPast, tracks: np.ndarray) -> templates.TemplateFits:
-    """Align the templates beside the tracks [T, N, 2]. They continue from their saved state."""
+    """Align each point's template, starting near its track [T, N, 2], and save its state for the next step.
+
+    A template resumes from the previous step, unless it has gone astray there.
+    """
     to_frames, (times, xy) = past.to_keys.inverse, (past.key_queries[:, 0], past.key_queries[:, 1:])
     state = templates.TemplateState.start(past.appearance("template"), warps(to_frames.of(xy), past.starts.shapes))
-    continues = past.start_warps(TEMPLATE)[1] & past.is_current(TEMPLATE)
-    past.load(TEMPLATE, state[1:], continues)  # the first field is the query's own patch
+    _, is_on_track = past.start_warps(TEMPLATE)
+    has_state = past.is_current(TEMPLATE)
+    past.load(TEMPLATE, state[1:], is_on_track & has_state)  # the first field is the query's own patch
     fits, state = templates.continue_templates(
         state.scaled(past.to_keys), video.inputs.frames, times, tracks, past.step.handover, video.inputs.threads
     )

@@ -14,7 +14,7 @@ from everypoint.trackers.selection.candidates import Candidate, tracked
 
 
 def open_source(video: KeyVideo) -> KeySource:
-    """Load the network."""
+    """The source of AllTracker's candidate. It proposes nothing if the preset lacks AllTracker."""
     if video.preset.alltracker is None:
         return lambda past, others: []
     trained = base.open_tracker(AllTrackerPreset(**video.preset.alltracker.model_dump()), video.inputs, video.device)
@@ -22,7 +22,7 @@ def open_source(video: KeyVideo) -> KeySource:
     def propose(past: KeyPast, others: Sequence[Candidate]) -> list[Candidate]:
         chosen = past.starts.is_anchored
         track = others[0].part(np.s_[:, chosen])
-        # A lost point gets the same candidates whichever others are tracked with it.
+        # Lost points get a copy of the track. So do they if all are lost, or a track would depend on its batch.
         xy, visible = trained(past.key_anchors[chosen])[:2] if chosen.any() else (track.xy, track.visible)
         return [tracked("trained", xy, visible).among(others[0], chosen)]
 
