@@ -19,7 +19,8 @@ OCCLUDED_TRUST = 0.5  # factor, where a path is occluded
 JUMP_COST, JUMP_PX = 3.0, 4.0  # of the Cauchy loss on steps that no path takes
 PEAK_PX = 3.0  # from a peak, at which its log odds have fallen by 1
 ODDS_RANGE = -5.0, 8.0  # to which those of peaks are clipped
-VISIBLE_ODDS = 2.0  # above which a peak makes its point visible
+HIT_RATE_POWER = 4  # turns the share of the frames in which the peaks were right into their weight
+VISIBLE_ODDS = 4.0  # above which a peak beside both paths makes its point visible
 ABSENT_ODDS = -4.0  # of the highest peak, below which the point is occluded
 BARRED = 1e4  # the cost of missing a label
 # The log odds of being right: a constant, and per agreeing path, per margin of the peak, per log(frames from a label).
@@ -41,12 +42,13 @@ def fuse(
     xy = np.concatenate([paths.tracks, *([] if peaks is None else [peaks[..., :2]])], 2) / unit  # [F, S, K, 2]
     score = PATH_ODDS * (_agreement(_distances(xy, xy[:, :, :2])) * _trust(paths, xy, away)[:, :, None]).max(-1)
     if peaks is not None:
-        score += _odds_at(_distances(xy, xy[:, :, 2:]), peaks[:, :, None, :, 2])
+        peak_weight = _weight_of_peaks(paths, xy, away)
+        score += peak_weight[:, None] * _odds_at(_distances(xy, xy[:, :, 2:]), peaks[:, :, None, :, 2])
     chosen = _best_candidates(xy, score, away)
     place = np.take_along_axis(xy, chosen[..., None, None], 2)
     distances = _distances(place, xy)[:, :, 0]
     found = _averaged(paths, away, distances[..., :2] < AGREE_PX, chosen, place[:, :, 0] * unit, AGREE_PX * unit)
-    return found if peaks is None else _rated_by_peaks(found, distances, peaks[..., 2], away)
+    return found if peaks is None else _rated_by_peaks(found, distances, peaks[..., 2], peak_weight, away)
 
 
 def _trust(paths: TracksWithError, xy: np.ndarray, away: np.ndarray) -> np.ndarray:
@@ -58,10 +60,28 @@ def _trust(paths: TracksWithError, xy: np.ndarray, away: np.ndarray) -> np.ndarr
     return np.asarray(exists * trust * np.where(paths.visible, 1, OCCLUDED_TRUST))
 
 
+def _weight_of_peaks(paths: TracksWithError, xy: np.ndarray, away: np.ndarray) -> np.ndarray:
+    """How much the peaks count in each stretch [S], from 0 to 1.
+
+    Where both paths agree, they are almost surely right. A network whose best peak misses them there has not learned
+    this point, as on a textureless surface, and must not overrule them elsewhere.
+    """
+    is_checked = (np.isfinite(away) & paths.visible).all(-1) & ~_is_repeat(away)
+    from_first_path = _distances(xy[:, :, :1], xy)[:, :, 0]
+    is_checked &= from_first_path[..., 1] < AGREE_PX
+    hits = (is_checked & (from_first_path[..., 2] < PEAK_PX)).sum(0)
+    return np.asarray(((hits + 1) / (is_checked.sum(0) + 1)) ** HIT_RATE_POWER)
+
+
+def _is_repeat(away: np.ndarray) -> np.ndarray:
+    """The frames [F, S] that only repeat the last one of a short stretch."""
+    return np.pad((away[1:] == away[:-1]).all(-1), [(1, 0), (0, 0)])
+
+
 def _best_candidates(xy: np.ndarray, score: np.ndarray, away: np.ndarray) -> np.ndarray:
     """The sequences [F, S] of candidates [F, S, K, 2] with the best scores and the fewest jumps, through the labels."""
     cost = -score
-    cost[1:][(away[1:] == away[:-1]).all(-1)] = 0  # a repeated frame counts once
+    cost[_is_repeat(away)] = 0
     is_label = np.pad(away == 0, [(0, 0), (0, 0), (0, xy.shape[2] - 2)])
     cost += BARRED * (is_label.any(-1, keepdims=True) & ~is_label)
     cost[..., :2] += BARRED * np.isinf(away)
@@ -94,11 +114,13 @@ def _averaged(
 
 
 def _rated_by_peaks(
-    found: TracksWithError, distances: np.ndarray, peak_odds: np.ndarray, away: np.ndarray
+    found: TracksWithError, distances: np.ndarray, peak_odds: np.ndarray, peak_weight: np.ndarray, away: np.ndarray
 ) -> TracksWithError:
     """Judge the visibility and confidence of a track by the peaks. All candidates are ``distances`` from it."""
     odds = _odds_at(distances[..., 2:], peak_odds)
-    visible = (odds > VISIBLE_ODDS) | (found.visible & (peak_odds.max(-1) > ABSENT_ODDS))
+    is_off_paths = (distances[..., :2] >= AGREE_PX).all(-1)  # a path that comes along knows occlusions better
+    is_absent = peak_weight * peak_odds.max(-1) < ABSENT_ODDS
+    visible = (found.visible & ~is_absent) | (is_off_paths & (odds > VISIBLE_ODDS))
     rival = np.where(distances[..., 2:] > 2 * PEAK_PX, peak_odds, -np.inf).max(-1)
     margin = (odds - np.logaddexp(rival, 0)).clip(ODDS_RANGE[0])  # over the best other peak, and over "absent"
     predictors = 1, _agreement(distances[..., :2]).sum(-1), margin, np.log1p(away.min(-1))

@@ -261,6 +261,24 @@ def test_a_point_keeps_its_identity_beside_a_twin_that_looks_more_like_it():
     assert np.abs(found.tracks[:, 0, 1] - 4).max() < 1
 
 
+def test_peaks_that_miss_a_point_on_which_both_paths_agree_neither_move_nor_hide_it():
+    without_peaks = anchored(*labels_at([0, 39]), walking, 40).finish()
+    for odds in (8, -8):
+        found = anchored(*labels_at([0, 39]), walking, 40, peaks_at((16, odds), (100, -9))).finish()
+        assert found.visible.all()
+        np.testing.assert_array_equal(found.tracks, without_peaks.tracks)
+
+
+def test_a_peak_on_a_path_does_not_show_what_that_path_calls_occluded():
+    def passing_behind(queries, frames):
+        found = walking(queries, frames)
+        found.visible[15:20] = False
+        return found
+
+    found = anchored(*labels_at([0, 39]), passing_behind, 40, peaks_at((4, 8), (100, -3))).finish()
+    assert np.flatnonzero(~found.visible).tolist() == list(range(15, 20))
+
+
 def test_a_tracker_that_the_peaks_contradict_has_low_confidence():
     found = anchored(*labels_at([0, 39]), walking, 40, peaks_at((100, 1), (150, -3))).finish()
     assert found.confidence[5:35].max() < 0.7
