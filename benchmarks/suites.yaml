@@ -122,7 +122,7 @@ scripts:
   long-steps: {command: accuracy/long_videos.py steps, trackers: [quick], by_name: true}
   long-replay: {command: accuracy/long_videos.py replay, trackers: [quick], by_name: true}
   long-cores: {command: accuracy/long_videos.py cores, trackers: [quick], timing: true, by_name: true}
-  labels: {command: accuracy/labels.py, trackers: [draft, quick]}
+  labels: {command: accuracy/labels.py, trackers: [draft, quick], revision: 2}
   cameras: {command: accuracy/geometry.py paths --colmap, by_name: true}
   camera-variants: {command: accuracy/geometry_sweep.py cameras --seed 2, by_name: true}
   objects: {command: accuracy/objects.py mask, by_name: true}
