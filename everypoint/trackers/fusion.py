@@ -20,7 +20,7 @@ JUMP_COST, JUMP_PX = 3.0, 4.0  # of the Cauchy loss on steps that no path takes
 PEAK_PX = 3.0  # from a peak, at which its log odds have fallen by 1
 ODDS_RANGE = -5.0, 8.0  # to which those of peaks are clipped
 HIT_RATE_POWER = 4  # turns the share of the frames in which the peaks were right into their weight
-VISIBLE_ODDS = 4.0  # above which a peak beside both paths makes its point visible
+VISIBLE_ODDS = 4.0  # above which a peak makes its point visible, if it lies on neither path
 ABSENT_ODDS = -4.0  # of the highest peak, below which the point is occluded
 BARRED = 1e4  # the cost of missing a label
 # The log odds of being right: a constant, and per agreeing path, per margin of the peak, per log(frames from a label).
