@@ -2,8 +2,8 @@
 
 ``everypoint.track("clip.mp4", [(0, 320, 240)])`` returns tracks as arrays; see :mod:`everypoint.api`.
 
-The folders follow the pipeline: config, base, data, correspondences, evaluate, trackers, motion, applications, pipeline
-and interfaces. Each imports only from those before it, and its ``__init__.py`` is a guide.
+The folders follow the pipeline: config, base, data, correspondences, evaluate, trackers, motion, applications,
+pipeline, pips_training and interfaces. Each imports only from those before it, and its ``__init__.py`` is a guide.
 """
 
 from __future__ import annotations

@@ -37,7 +37,7 @@ MODULES = (  # in the order of the help page
     "interfaces.commands.propagate",
     "interfaces.commands.export",
     "interfaces.commands.importing",
-    "pipeline.pips_training.cli",
+    "pips_training.cli",
     "data.scenes.cli",
 )
 EVERYDAY = {  # with an example of each

@@ -16,10 +16,10 @@ NEEDS = (
     ("tests/slurm/*", "slurm"),
     ("tests/windows/* tests/unit/base/host/test_system.py", "wine"),
     ("tests/unit/interfaces/viewer/*", "browser"),
-    ("tests/unit/trackers/trained/pips/* tests/unit/pipeline/pips_training/* tests/workflow/test_pips*", "pips"),
+    ("tests/unit/trackers/trained/pips/* tests/unit/pips_training/* tests/workflow/test_pips*", "pips"),
     ("tests/*/test_*.py tests/guards/* tests/hosts/*", ""),
     ("benchmarks/* training/*", "accuracy"),
-    ("everypoint/trackers/trained/pips/* everypoint/pipeline/pips_training/* pips_training/*", "pips"),
+    ("everypoint/trackers/trained/pips/* everypoint/pips_training/* pips_training/*", "pips"),
     ("everypoint/trackers/trained/* everypoint/interfaces/napari_plugin/*", ""),
     ("everypoint/interfaces/viewer/*", "browser wine"),
     (

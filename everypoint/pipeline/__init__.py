@@ -5,7 +5,6 @@ plan/            the jobs of a run; ``plan/resources/`` has their SLURM requests
 jobs/            inside a job: devices, locks, signals and estimated costs
 clip/            one opened video, which the workflow, Python and the viewer share
 shards/          many clips per job; ``dataset/`` has their Parquet files
-pips_training/   the training of PIPs++
 
 Begin with the guide of ``stages/``.
 """

@@ -1,9 +1,9 @@
-"""Every rule: its function of everypoint/pipeline/pips_training/stages."""
+"""Every rule: its function of everypoint/pips_training/stages."""
 
 from everypoint.pipeline.jobs import job
-from everypoint.pipeline.pips_training.stages import export as pips_export
-from everypoint.pipeline.pips_training.stages import measure as pips_test
-from everypoint.pipeline.pips_training.stages import train as pips_train
+from everypoint.pips_training.stages import export as pips_export
+from everypoint.pips_training.stages import measure as pips_test
+from everypoint.pips_training.stages import train as pips_train
 
 STAGES = {
     "index": pips_export.index,

@@ -8,8 +8,8 @@ import pytest
 import torch
 
 from everypoint.base.numerics.reproducible import full_precision
-from everypoint.pipeline.pips_training.train_data import Samples, batches
-from everypoint.pipeline.pips_training.trainer import PipsTrainer
+from everypoint.pips_training.train_data import Samples, batches
+from everypoint.pips_training.trainer import PipsTrainer
 from everypoint.trackers.trained.pips.network import PipsInference
 from tests.unit.trackers.trained.pips.made import Sliding, options
 from tests.unit.trackers.trained.pips.test_network import small

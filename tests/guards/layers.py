@@ -24,7 +24,7 @@ ORDERS = {
         "applications",
         "results",
         "pipeline",
-        "api stream",
+        "api pips_training stream",
         "fitted",
         "interfaces",
         "__main__",
@@ -74,7 +74,7 @@ ORDERS = {
         "imported planes",
     ),
     "everypoint.applications": ("measure", "reconstruction", "exports report", "segmentation", "propagate"),
-    "everypoint.pipeline": ("dataset jobs", "clip pips_training", "stages", "plan", "shards"),
+    "everypoint.pipeline": ("dataset jobs", "clip", "stages", "plan", "shards"),
     "everypoint.interfaces": ("commands napari_plugin viewer",),
 }
 # The packages from which everypoint/__init__.py offers names.

@@ -42,8 +42,8 @@ from everypoint.motion.files import save_model
 from everypoint.motion.inputs.sources.base import SparseVideo
 from everypoint.motion.training.pictures import Pictures
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.pips_training.train_data import Samples, batches
-from everypoint.pipeline.pips_training.trainer import PipsTrainer
+from everypoint.pips_training.train_data import Samples, batches
+from everypoint.pips_training.trainer import PipsTrainer
 from everypoint.trackers.base import TrackInputs
 from everypoint.trackers.clip import ClipTracker
 from tests.fakes import cotracker_weights, install_cotracker

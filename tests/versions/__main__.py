@@ -31,7 +31,7 @@ SUITE = (  # every declared package is used by one of them
     "tests/unit/applications/exports/test_poses.py",
     "tests/unit/applications/exports/test_stmap.py",
     "tests/unit/base/host/test_system.py",
-    "tests/unit/pipeline/pips_training/data/test_augment.py",
+    "tests/unit/pips_training/data/test_augment.py",
     "tests/unit/data/video/decoding/test_decode.py",
     "tests/unit/interfaces/viewer/test_server.py",
     "tests/workflow/test_upgrade.py",

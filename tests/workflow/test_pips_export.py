@@ -9,7 +9,7 @@ import pytest
 
 from everypoint.__main__ import main
 from everypoint.config.pips_training import ExportOptions
-from everypoint.pipeline.pips_training.data.clips import ClipDataset
+from everypoint.pips_training.data.clips import ClipDataset
 from tests.workflow.conftest import sha256
 
 pytest.importorskip("albumentations", reason="the extra `all` is not installed")

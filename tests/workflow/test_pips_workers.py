@@ -5,7 +5,7 @@ import os
 import numpy as np
 import pytest
 
-from everypoint.pipeline.pips_training.data import clip_files
+from everypoint.pips_training.data import clip_files
 
 SPAWN = "import multiprocessing\nmultiprocessing.set_start_method('spawn')\n"
 

@@ -1,1 +1,1 @@
-"""PIPs++: the network, and tracking through long videos. Its training is in ``pipeline/pips_training``."""
+"""PIPs++: the network, and tracking through long videos. Its training is in ``everypoint.pips_training``."""

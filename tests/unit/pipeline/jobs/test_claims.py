@@ -21,8 +21,8 @@ snakemake = test_job.snakemake
 GPU_JOBS = [  # script, rule, function, GPUs
     *(("scripts/stage.py", name, f"{of.module}.run", 1) for name, of in all_stages().items() if of.gpu_speed),
     ("scripts/shard.py", "tracks", "everypoint.pipeline.shards.job.run", 1),
-    ("pips_training/scripts/stage.py", "train", "everypoint.pipeline.pips_training.stages.train.run", 2),
-    ("pips_training/scripts/stage.py", "measure", "everypoint.pipeline.pips_training.stages.measure.measure", 1),
+    ("pips_training/scripts/stage.py", "train", "everypoint.pips_training.stages.train.run", 2),
+    ("pips_training/scripts/stage.py", "measure", "everypoint.pips_training.stages.measure.measure", 1),
 ]
 
 

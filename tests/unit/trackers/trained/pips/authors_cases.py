@@ -9,10 +9,10 @@ import torch
 from everypoint.config.pips_training import PipsTestOptions
 from everypoint.data.scenes.heads import write_heads
 from everypoint.data.scenes.odyssey import write_odyssey
-from everypoint.pipeline.pips_training.data.benchmarks import videos_of
-from everypoint.pipeline.pips_training.testing import COLUMNS, measure_sequence
-from everypoint.pipeline.pips_training.train_data import Batch
-from everypoint.pipeline.pips_training.trainer import PipsTrainer
+from everypoint.pips_training.data.benchmarks import videos_of
+from everypoint.pips_training.testing import COLUMNS, measure_sequence
+from everypoint.pips_training.train_data import Batch
+from everypoint.pips_training.trainer import PipsTrainer
 from everypoint.trackers.trained.pips.network import PipsInference
 from tests.unit.trackers.trained.pips.made import Sliding, options
 from tests.unit.trackers.trained.pips.weights import formula_network

@@ -9,11 +9,11 @@ import torch
 from torch import nn
 
 from everypoint.config.pips_training import PipsTrainOptions
-from everypoint.pipeline.pips_training.clip import Sample
-from everypoint.pipeline.pips_training.distributed import Ranks
-from everypoint.pipeline.pips_training.train import Training
-from everypoint.pipeline.pips_training.train_data import Samples
-from everypoint.pipeline.pips_training.trainer import PipsTrainer
+from everypoint.pips_training.clip import Sample
+from everypoint.pips_training.distributed import Ranks
+from everypoint.pips_training.train import Training
+from everypoint.pips_training.train_data import Samples
+from everypoint.pips_training.trainer import PipsTrainer
 
 
 class Sliding:
