@@ -9,6 +9,7 @@ from pydantic import Field, PositiveFloat, PositiveInt, field_validator, model_v
 
 from everypoint.config.base import Distinct, Options, Runtime
 from everypoint.config.load import checked
+from everypoint.config.paths import UserPath
 from everypoint.config.sections import ResourceOptions
 from everypoint.config.trained.pips import Size
 
@@ -19,12 +20,10 @@ TrainedSide = Annotated[int, Field(ge=128, multiple_of=8)]
 class ExportOptions(Options):
     """Clips of PointOdyssey for the training of PIPs++."""
 
-    root: str | None = Field(
+    root: UserPath | None = Field(
         None, description="Folder of PointOdyssey, with its subfolders train, val and test. Null: nothing is exported."
     )
-    folder: Annotated[str, Field(min_length=1)] = Field(
-        "pod_export", description="Output folder. Each export gets a subfolder NAME_S_N_HxW."
-    )
+    folder: UserPath = Field("pod_export", description="Output folder. Each export gets a subfolder NAME_S_N_HxW.")
     name: Annotated[str, Field(pattern=r"^[A-Za-z0-9-]+$")] = Field("aa", description="Name of the export.")
     split: Literal["train", "val", "test"] = Field("train", description="Split that is exported.")
     frames: Annotated[int, Field(ge=4)] = Field(36, description="Frames per clip (S).")
@@ -163,7 +162,7 @@ class TrainingJobsOptions(ResourceOptions):
 class PipsTrainingConfig(Options):
     """One run of the training workflow. Paths are relative to the working directory."""
 
-    folder: Annotated[str, Field(min_length=1)] = Field("pips", description="Output folder of trainings and tests.")
+    folder: UserPath = Field("pips", description="Output folder of trainings and tests.")
     device: Literal["auto", "cpu", "cuda"] = Field("auto", description="Device of trainings and tests.")
     seed: Annotated[int, Field(ge=0, le=2**63 - 1)] = Field(0, description="Seed of every random draw.")
     assets: str | None = Field(

@@ -8,6 +8,7 @@ from typing import Annotated, Any
 from pydantic import Field, NonNegativeInt, PositiveInt, ValidationError, ValidatorFunctionWrapHandler, WrapValidator
 
 from everypoint.config.base import Added, Options
+from everypoint.config.paths import with_variables
 from everypoint.config.reading.addresses import refuse_address
 
 USUAL_SIZE = 200  # clips per shard that messages recommend
@@ -32,7 +33,7 @@ def _explained(value: Any, validate: ValidatorFunctionWrapHandler) -> Any:
     if not isinstance(value, (list, tuple)):
         if not isinstance(value, str | None):
             raise ValueError("it should be text, or a list of clips")
-        return value
+        return value and with_variables(value)
     if not value:
         raise ValueError("the list is empty")
     for item in value:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Annotated, Any, Literal
+from typing import Any, Literal
 
 from pydantic import Field, model_validator
 
@@ -13,6 +13,7 @@ from everypoint.config.applications.reconstruction import GeometryOptions
 from everypoint.config.applications.segmentation import Segmentation
 from everypoint.config.base import Distinct, Options
 from everypoint.config.experiment import Seed, TableOptions, Variant
+from everypoint.config.paths import UserPath
 from everypoint.config.sections import (
     EvaluateOptions,
     FramesOptions,
@@ -37,20 +38,20 @@ class VideoOptions(Options):
 
 
 class Config(Options):
-    """One run of the workflow. Paths are relative to the working directory."""
+    """One run of the workflow. Paths are relative to the working directory, and may contain ``$VARIABLES``."""
 
     videos: VideoChoice = Field(
         "videos",
         description="Folder of videos: video files, and one folder of images per video. Or a list of clips, here or in "
         "a file, or a container such as a LeRobot folder (docs/clips.md). null: none.",
     )
-    dataset: str | None = Field(
+    dataset: UserPath | None = Field(
         None,
         description="A data set to score: a name such as tapvid-davis, a TAP-Vid pickle, or the folder of BADJA, "
         "PointOdyssey, CroHD, Kubric, Dynamic Replica or EgoPoints (docs/evaluation.md).",
     )
-    results: Annotated[str, Field(min_length=1)] = Field("results", description="Folder in which results are written.")
-    store: Annotated[str, Field(min_length=1)] | None = Field(
+    results: UserPath = Field("results", description="Folder in which results are written.")
+    store: UserPath | None = Field(
         None,
         description="Folder that keeps expensive results under their keys. Results folders, projects and colleagues "
         "can share it (docs/reruns.md). null: .store in the results.",
@@ -67,10 +68,10 @@ class Config(Options):
     seeds: Distinct[Seed] | None = Field(
         None, description="Fit every motion model with each of these seeds, to the same matches. null: once, with seed."
     )
-    assets: str | None = Field(
+    assets: UserPath | None = Field(
         None, description="Folder of downloaded weights and clips. null: $EVERYPOINT_ASSETS or your cache folder."
     )
-    apptainer_image: str | None = Field(
+    apptainer_image: UserPath | None = Field(
         None, description="The image in which `snakemake --sdm apptainer` runs the jobs (docs/snakemake.md)."
     )
     plugin_code: dict[str, str] = Field(

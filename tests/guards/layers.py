@@ -30,7 +30,7 @@ ORDERS = {
         "__main__",
     ),
     "everypoint.config": (
-        "cost extensions precision",
+        "cost extensions paths precision",
         "base",
         "depth experiment features flow models optimize published reading sections sources trained windows",
         "applications matches shards tracking",

@@ -126,8 +126,8 @@ def _os_error(error: OSError | RuntimeError) -> OSError | None:
 
 
 def _is_about(error: OSError, final: Path, temporary: Path) -> bool:
-    """Whether an error concerns the file being written. Errors about a full disk have no file name."""
-    if error.filename is None:
+    """Whether an error concerns the file being written. Those of a full disk name no file, or a copy's source."""
+    if error.filename is None or error.errno in _NO_SPACE:
         return True
     path = Path(os.fsdecode(error.filename)) if not isinstance(error.filename, int) else temporary
     return path in (temporary, final) or path in final.parents

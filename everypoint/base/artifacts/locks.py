@@ -9,6 +9,7 @@ import time
 
 from filelock import lock_descriptor
 
+from everypoint.base.artifacts.read_errors import retried
 from everypoint.base.host import system
 from everypoint.errors import ResourceError
 
@@ -17,6 +18,7 @@ POLL = 0.05  # s between two tries
 UNSUPPORTED = {errno.ENOSYS, errno.ENOLCK, errno.ENOTSUP, errno.EOPNOTSUPP, errno.EINVAL, 524}
 
 
+@retried  # on NFS, a file that its holder has just removed gives ESTALE
 def take(path: str | os.PathLike[str]) -> int | None:
     """The open, locked file; None while another process holds it. It is free again when it is closed.
 
@@ -34,7 +36,7 @@ def take(path: str | os.PathLike[str]) -> int | None:
                 return file
             os.close(file)
             raise ResourceError(f"{path} cannot be locked", str(error), "check its file system") from error
-        with contextlib.suppress(FileNotFoundError):
+        with contextlib.suppress(OSError):
             if os.path.samestat(os.stat(path), os.fstat(file)):
                 return file
         os.close(file)  # its holder had removed it before it let go: nobody else would see this lock

@@ -6,13 +6,14 @@ import collections
 import contextlib
 import dataclasses
 import os
+import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from everypoint.base.artifacts.atomic import disk_error
 from everypoint.base.artifacts.runs import run_options
-from everypoint.base.artifacts.runs.key import KEY_FILE, UNFINISHED, load_key
+from everypoint.base.artifacts.runs.key import DIGITS, KEY_FILE, UNFINISHED, load_key
 from everypoint.base.artifacts.runs.set_aside import FOLDER, remove
 from everypoint.base.artifacts.runs.store import REPLACED, USERS, Store
 from everypoint.base.artifacts.scratch import remove_abandoned
@@ -27,6 +28,7 @@ from everypoint.pipeline.plan.results import SOURCES, check_free
 
 DEPTH = 3  # of the deepest folder of a result's files: VIDEO/STAGE/KEY
 SET_ASIDE = (FOLDER, ".previous")  # earlier releases wrote the second
+KEY_NAME = re.compile(rf"[0-9a-f]{{{DIGITS}}}(-|$)|.*-replaced-")
 PATHS_SHOWN = 20
 
 
@@ -144,7 +146,7 @@ def _in_store(store: Store, notes: list[str]) -> Iterator[Unused]:
     for stage, path in folders:
         is_partial = path.name.endswith(".partial")
         digest = path.name.split(".")[1] if is_partial else path.name
-        is_entry = (path / KEY_FILE).exists() or "-replaced-" in digest
+        is_entry = KEY_NAME.match(digest) or os.path.exists(path / KEY_FILE)  # a killed clean has removed that file
         if (is_partial or (is_entry and digest not in used)) and not (path.is_symlink() or path.parent.is_symlink()):
             yield Unused("unfinished work" if is_partial else f"unused results of {stage}", path, store, stage, digest)
 
@@ -153,6 +155,8 @@ def _shown_keys(folder: Path, depth: int = DEPTH + 1) -> Iterator[str]:
     """The keys of the results below a folder, also of those that jobs are making."""
     if key := load_key(folder / KEY_FILE):
         yield key.digest
+    elif os.path.exists(folder / KEY_FILE) and not os.access(folder / KEY_FILE, os.R_OK):
+        raise PermissionError(folder / KEY_FILE)
     with contextlib.suppress(FileNotFoundError, NotADirectoryError), os.scandir(folder) as items:
         inner = [Path(item) for item in items if depth and item.is_dir() and not item.name.startswith(".")]
         for path in inner:
