@@ -119,3 +119,9 @@ def test_a_required_browser_is_not_skipped(monkeypatch):
     monkeypatch.setenv(browser.REQUIRED, "1")
     with pytest.raises(pytest.fail.Exception, match="no browser"), browser.browser():
         pass
+
+
+def test_root_runs_all_tests_but_those_of_the_cluster_without_its_rights_to_files(tmp_path):
+    done, goals, _ = ci(tmp_path, ALL)
+    restricted = set(re.findall(r"setpriv \S*-dac_override\S* make (.+)$", done.stdout, re.MULTILINE))
+    assert restricted == (set(goals) - {"venv", "check", "test-slurm"} if os.geteuid() == 0 else set())
