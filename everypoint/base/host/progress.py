@@ -19,13 +19,13 @@ listeners: list[Callable[[float], None]] = []  # are called with the finished sh
 
 
 _share: ContextVar[tuple[float, float]] = ContextVar("share", default=(0.0, 1.0))  # of the whole that a loop fills
-_cancelled: ContextVar[threading.Event | None] = ContextVar("cancelled", default=None)  # see `in_background`
+_cancelled: ContextVar[tuple[threading.Event, ...]] = ContextVar("cancelled", default=())  # see `in_background`
 
 
 def tell(done: int, total: int) -> None:
     """Tell the listeners how far a loop is; what was finished before it started does not count."""
-    if (cancelled := _cancelled.get()) is not None:
-        if cancelled.is_set():
+    if events := _cancelled.get():
+        if any(cancelled.is_set() for cancelled in events):
             raise CancelledError
         return
     first, last = _share.get()
@@ -54,7 +54,7 @@ def within(first: float, last: float) -> Iterator[None]:
 @contextmanager
 def in_background(cancelled: threading.Event) -> Iterator[None]:
     """Loops in this context have no bar and no listeners. They raise ``CancelledError`` once the event is set."""
-    token = _cancelled.set(cancelled)
+    token = _cancelled.set((*_cancelled.get(), cancelled))
     try:
         yield
     finally:
@@ -90,7 +90,7 @@ class Progress:
         self._logger = logger or logging.getLogger(__name__)
         self._started = self._last_logged = clock()
         self._bar: Any = None
-        if sys.stderr.isatty() and _cancelled.get() is None:
+        if sys.stderr.isatty() and not _cancelled.get():
             from tqdm import tqdm
 
             self._bar = tqdm(total=total, initial=skipped, desc=label, unit=f" {unit}")

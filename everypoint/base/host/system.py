@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
+import math
 import os
 import signal
 import subprocess
@@ -15,6 +16,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
+from pathlib import Path
 from typing import Any
 
 from everypoint.config.reading.file_names import windows_refuses
@@ -23,6 +25,7 @@ WINDOWS = sys.platform == "win32"
 PATIENCE = 3.0  # s for which a virus scanner, an indexer or a reader may keep a file from being renamed on Windows
 NICE = 10  # of work in the background
 KILLED = 9  # SIGKILL, which has no name on Windows
+CPU_QUOTA = Path("/sys/fs/cgroup/cpu.max")  # of a container
 _MAX_PATH = 259  # characters
 _LITTER = frozenset({".ds_store", ".localized", "icon\r", "thumbs.db", "ehthumbs.db", "desktop.ini", ".directory"})
 
@@ -316,8 +319,11 @@ else:
 
 
 def processors() -> int:
-    """The processors that this process may use, at most 4, and at most ``PYTHON_CPU_COUNT`` if that is set."""
-    most = int(limit) if (limit := os.environ.get("PYTHON_CPU_COUNT", "")).isdecimal() else 4
-    return max(
-        1, min(4, most, len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1)
-    )
+    """The processors that this process may use, at most ``PYTHON_CPU_COUNT`` or its container's quota of them."""
+    limits = [len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1]
+    if (asked := os.environ.get("PYTHON_CPU_COUNT", "")).isdecimal():
+        limits.append(int(asked))
+    with contextlib.suppress(OSError, ValueError):  # no such file, or the quota "max"; see Linux's cgroup-v2.rst
+        quota, period = map(int, CPU_QUOTA.read_text(encoding="ascii").split())
+        limits.append(math.ceil(quota / period))
+    return max(1, min(limits))

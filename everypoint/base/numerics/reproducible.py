@@ -7,7 +7,6 @@ import os
 import platform
 import sys
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextvars import ContextVar
 from typing import Any, TypeVar
 
@@ -16,6 +15,7 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from everypoint.base.host.system import WINDOWS
+from everypoint.base.host.threads import in_threads, torch_on_one_thread
 
 AT_ONCE = 4  # items that are computed side by side, each of which needs memory
 _OPEN_PRECISIONS: list[str] = []  # of the blocks of products_in that have not ended, in any thread
@@ -166,7 +166,9 @@ def linear_gelu(x: Tensor, weight: Tensor, bias: Tensor, approximate: str = "non
 @contextlib.contextmanager
 def threads(count: int) -> Iterator[None]:
     """Run the block with ``count`` torch threads."""
-    before = torch.get_num_threads()
+    if (before := torch.get_num_threads()) == count:  # setting it would empty oneDNN's cache
+        yield
+        return
     torch.set_num_threads(count)
     try:
         yield
@@ -195,7 +197,7 @@ def one_thread(x: Tensor) -> contextlib.AbstractContextManager[None]:
     For maps of a few hundred cells, which more threads do not speed up. On some processors their convolutions split
     sums among the threads, so that the last bit depends on the number of threads.
     """
-    return threads(1) if x.device.type == "cpu" else contextlib.nullcontext()
+    return torch_on_one_thread() if x.device.type == "cpu" else contextlib.nullcontext()
 
 
 def side_by_side(work: Callable[[Item], Result], items: Sequence[Item], device: torch.device | str) -> Iterator[Result]:
@@ -208,13 +210,8 @@ def side_by_side(work: Callable[[Item], Result], items: Sequence[Item], device: 
     workers = min(count, AT_ONCE, len(items)) if torch.device(device).type == "cpu" else 1
     compute = torch.inference_mode()(work)  # this mode and the number of threads belong to each thread
     if workers <= 1:
-        yield from map(compute, items)
-        return
-    try:
-        with ThreadPoolExecutor(workers, initializer=torch.set_num_threads, initargs=(count // workers,)) as pool:
-            yield from pool.map(compute, items)
-    finally:
-        torch.set_num_threads(count)  # what later threads start with
+        return map(compute, items)
+    return in_threads(threads(count // workers)(compute), items, workers)
 
 
 @contextlib.contextmanager

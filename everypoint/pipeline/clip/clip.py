@@ -18,6 +18,7 @@ from everypoint.base.artifacts.flows import FlowStore
 from everypoint.base.artifacts.memory import free_memory
 from everypoint.base.artifacts.points import Corrections
 from everypoint.base.artifacts.video import VideoMeta, hashes_conflict
+from everypoint.base.host.threads import thread_count
 from everypoint.base.numerics.modes import default_modes
 from everypoint.base.track_arrays import TracksWithError
 from everypoint.config.applications.measure import Lens
@@ -29,7 +30,6 @@ from everypoint.config.presets import load_preset
 from everypoint.config.sections import PaintOptions
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.variants import preset_of
-from everypoint.data.video.decoding.ffmpeg import processors
 from everypoint.data.video.originals import originals_of
 from everypoint.data.video.sources.beside import has_layers
 from everypoint.data.video.sources.discover import Entry
@@ -158,7 +158,7 @@ class Clip:
             name,
             seed=footage.config.seed,
             device=place,
-            threads=threads or processors(),
+            threads=threads or thread_count(),
             unfinished=unfinished,
             keep=_steps_to_cache(frames, preset) if reuse else 0,
         )

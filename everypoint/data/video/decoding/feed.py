@@ -12,9 +12,8 @@ from collections.abc import Iterable, Iterator
 
 import numpy as np
 
-from everypoint.base.host.system import processors
 from everypoint.data.video.decoding.containers import CONTAINERS, HEAD, container_starting
-from everypoint.data.video.decoding.ffmpeg import MAX_RATE
+from everypoint.data.video.decoding.ffmpeg import MAX_RATE, decoder_threads
 from everypoint.data.video.decoding.multipart import regular_parts
 from everypoint.data.video.decoding.pixels import MAX_PIXELS, resize_frame
 from everypoint.data.video.decoding.process import Input, Request
@@ -24,7 +23,8 @@ MEMORY_BYTES = 6 * 2**30  # not the usual limit, so a feed has a worker of its o
 WITHOUT_TIMES = ("mpjpeg", "mjpeg", "h264", "hevc")  # demuxers that invent their time stamps
 MULTIPART = rb"(?i)\s*(--|content-)"  # the first boundary or header of JPEG images in multipart/x-mixed-replace
 PROBE_MICROSECONDS = "200000"  # of the stream, which FFmpeg reads before the first frame; its default is 5 s
-_DECODER = {"name": "", "threads": processors(), "thread_type": "SLICE", "max_pixels": MAX_PIXELS}  # frame threads lag
+# Frame threads would lag.
+_DECODER = {"name": "", "threads": decoder_threads(), "thread_type": "SLICE", "max_pixels": MAX_PIXELS}
 _TO_RGB = ("scale", "flags=bilinear"), ("format", "rgb24")
 _CALLS: dict[str, object] = {
     "header": {},

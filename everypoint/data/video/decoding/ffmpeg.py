@@ -41,6 +41,11 @@ _DEEP = re.compile(r"gray(9|1[0-6])|(yuv4\d\dp|gbrp)1[46]|(rgb|bgr)48")  # not t
 _ALPHA_DECODERS = {"vp8": "libvpx", "vp9": "libvpx-vp9"}  # FFmpeg's own decoders ignore alpha here
 
 
+def decoder_threads() -> int:
+    """At most four, since each holds frames in the limited memory of the decoding process."""
+    return min(4, processors())
+
+
 @dataclass(frozen=True)
 class Stream:
     """The video in a file, according to its header."""
@@ -78,7 +83,7 @@ class Stream:
     @property
     def decoder(self) -> dict[str, Any]:
         """The settings of its decoder."""
-        threads = 1 if self.container == "ogg" else processors()  # several would miss the headers of a chained stream
+        threads = 1 if self.container == "ogg" else decoder_threads()  # several would miss a chained stream's headers
         name = _ALPHA_DECODERS.get(self.codec, "") if self.alpha else ""
         return {"name": name, "threads": threads, "thread_type": "AUTO", "max_pixels": MAX_PIXELS}
 

@@ -11,7 +11,7 @@ import cv2
 import numpy as np
 
 from everypoint.base.array_trees import copied, overwrite, put
-from everypoint.base.host.threads import ahead
+from everypoint.base.host.threads import in_threads
 from everypoint.geometry import Scaling, length, scale_index
 from everypoint.trackers.alignment.patches import warps
 from everypoint.trackers.chaining.cycle import Flows
@@ -134,7 +134,8 @@ class LivePass:
         xy = scale_index(queries[:, 1:].astype(np.float32), self._flows.size, self._size)
         points: Points | None = None
         steps, threads = range(starts.min(initial=len(order)), len(order)), flow_threads(self._inputs)
-        for step, seen in zip(steps, ahead(functools.partial(self._observe, order, past), steps, threads), strict=True):
+        observations = in_threads(functools.partial(self._observe, order, past), steps, threads)
+        for step, seen in zip(steps, observations, strict=True):
             if points is not None:
                 self._advance(points, seen, threads)
                 revisit(points, seen, memory)

@@ -16,9 +16,9 @@ from everypoint.__main__ import main
 from everypoint.applications.propagate import lookups
 from everypoint.applications.propagate.annotations import PALETTE
 from everypoint.applications.propagate.masks import Classifier, Objects, propagate_mask
+from everypoint.base.host.system import processors
 from everypoint.config.presets import load_preset
 from everypoint.correspondences.flow.warps import Warp
-from everypoint.data.video.decoding.ffmpeg import processors
 from everypoint.errors import InputError
 from tests.unit.motion.inputs.long_tracks import made
 

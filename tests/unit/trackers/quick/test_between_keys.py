@@ -173,7 +173,7 @@ def test_the_tracks_do_not_depend_on_the_number_of_threads(options, monkeypatch)
     monkeypatch.setattr("everypoint.trackers.quick.support_points.SUPPORT_SPAN_FRAMES", 4)
     frames, found = panned(0.3 * np.arange(48)), []
     for threads in (1, 3):
-        monkeypatch.setattr("everypoint.pipeline.clip.clip.processors", lambda count=threads: count)
+        monkeypatch.setattr("everypoint.pipeline.clip.clip.thread_count", lambda count=threads: count)
         tracks = everypoint.open_clip(frames, options=options, reuse=False).track(QUERIES)
         found.append([tracks.xy, tracks.visible, tracks.confidence])
     np.testing.assert_equal(*found)
