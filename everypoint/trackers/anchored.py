@@ -16,7 +16,7 @@ import numpy as np
 from everypoint.base.artifacts.points import Corrections
 from everypoint.base.host.progress import Progress
 from everypoint.base.track_arrays import TracksWithError, batches, concatenate_tracks, cut
-from everypoint.trackers.corrections import corrections_of, hidden_from, with_queries
+from everypoint.trackers.corrections import corrections_of, hidden_from, marks_without_range, with_queries
 from everypoint.trackers.fusion import fuse
 from everypoint.trackers.preview import Piece, Rank
 from everypoint.trackers.stretches import Label, Stretch, shared_windows, stretches_of, visible_labels
@@ -57,7 +57,7 @@ class AnchoredTracks:
     def __init__(self, columns: np.ndarray, labels: Corrections, sources: Sources, cache: EditCache) -> None:
         self._columns, self._labels, self._sources, self._cache = columns, labels, sources, cache
         self._own, frames = visible_labels(labels), sources.shape[0]
-        self._marks = {n: labels.places[(labels.column == n) & ~labels.visible] for n in self._own}
+        self._marks = {n: marks_without_range(labels, n) for n in self._own}
         stretches = stretches_of(labels, frames)
         self._windows = shared_windows(stretches) if sources.has_windows else {range(frames): stretches}
         self._to_fuse = {window for window, own in self._windows.items() if own}

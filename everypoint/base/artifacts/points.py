@@ -11,6 +11,8 @@ import numpy as np
 
 from everypoint.base.artifacts import atomic
 
+NO_RANGE = -1  # the ``until`` of a label that states no range
+
 
 class Corrections(NamedTuple):
     """M places where a person has told where a track goes, besides its query.
@@ -19,11 +21,18 @@ class Corrections(NamedTuple):
         column: int [M], the number of the query.
         places: float32 [M, 3], (t, x, y) like queries; x and y are NaN if only the occlusion is known.
         visible: bool [M], False where the point is occluded in frame t.
+        until: int [M], the last frame of an occlusion that starts in frame t, or -1. Without it, an occlusion that has
+            no position lasts until the next visible place, or until the tracker finds the point again.
     """
 
     column: np.ndarray
     places: np.ndarray
     visible: np.ndarray
+    until: np.ndarray | None = None
+
+    def ranges(self) -> np.ndarray:
+        """``until``, with -1 for all places if it is None."""
+        return np.full(len(self.column), NO_RANGE) if self.until is None else self.until
 
 
 class Role(NamedTuple):
@@ -68,7 +77,8 @@ def save_queries(
         refill: if the queries are a grid that refills.
         horizon: frames through which each point is followed; 0: all.
     """
-    extra = dict(zip(("corrected", "corrections", "corrections_visible"), corrections, strict=True))
+    extra = dict(zip(("corrected", "corrections", "corrections_visible"), corrections[:3], strict=True))
+    extra |= {"corrections_until": corrections.ranges()} if (corrections.ranges() != NO_RANGE).any() else {}
     extra = (extra if len(corrections.column) else {}) | ({"roles": np.array(json.dumps(roles))} if roles else {})
     extra |= {f"refill_{name}": value for name, value in refill._asdict().items()} if refill else {}
     extra |= {"horizon": np.int64(horizon)} if horizon else {}
@@ -82,9 +92,11 @@ def load_queries(path: str | os.PathLike[str]) -> tuple[np.ndarray, np.ndarray, 
 
 def queries_in(data: Mapping[str, np.ndarray]) -> tuple[np.ndarray, np.ndarray, Corrections]:
     """The queries, ids and corrections among the arrays of ``queries.npz``."""
-    corrected = "corrected" in data
-    corrections = (data["corrected"], data["corrections"], data["corrections_visible"]) if corrected else NO_CORRECTIONS
-    return data["queries"], data["query_ids"], Corrections(*corrections)
+    corrections = NO_CORRECTIONS
+    if "corrected" in data:
+        until = data.get("corrections_until")
+        corrections = Corrections(data["corrected"], data["corrections"], data["corrections_visible"], until)
+    return data["queries"], data["query_ids"], corrections
 
 
 def roles_in(data: Mapping[str, np.ndarray]) -> dict[str, Role]:

@@ -14,7 +14,7 @@ from typing import NamedTuple
 import numpy as np
 
 from everypoint import geometry
-from everypoint.base.artifacts.points import Role
+from everypoint.base.artifacts.points import NO_RANGE, Role
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.points.numbers import MISSING, Numbers
 from everypoint.data.points.query_rows import Rows, check_scale, frame_of, label_of
@@ -128,7 +128,8 @@ class Collected:
         several = len({individual for individual, _ in points}) > 1
         ids = {(one, part): f"{one}/{part}" if one and several else part for one, part in points}
         t, x, y, visible = values[:, 1:].T
-        rows = Rows(list(ids.values()), track, np.zeros(len(t), int), t.astype(int), x, y, visible > 0)
+        until = np.where(visible, NO_RANGE, t).astype(int)  # a label speaks of its own frame only
+        rows = Rows(list(ids.values()), track, np.zeros(len(t), int), t.astype(int), x, y, visible > 0, until)
         for k in np.flatnonzero((np.diff(track) == 0) & (np.diff(t) == 0))[:1]:
             why = f"it has two labels of {shown(rows.ids[track[k]])!r} in one frame (number {rows.t[k]}, from 0)"
             raise InputError(f"{self._source.name} cannot be used", why, "keep one of them")

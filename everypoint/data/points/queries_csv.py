@@ -1,11 +1,12 @@
 """``NAME.queries.csv`` beside a video: the points to track, and where a person has corrected their tracks.
 
-A table with the columns t, x, y, id and visible. Rows with the same id belong to one track: its first visible row is
-the query, the others are corrections. In the file t counts the frames of the source, in memory the frames in use.
+A table with the columns t, x, y, id, visible and until. Rows with the same id belong to one track: its first visible
+row is the query, the others are corrections. The file counts the frames of the source, and memory the frames in use.
 """
 
 from __future__ import annotations
 
+import bisect
 import itertools
 import logging
 import math
@@ -17,11 +18,11 @@ from typing import NamedTuple
 import numpy as np
 
 from everypoint.base.artifacts import atomic
-from everypoint.base.artifacts.points import Corrections, Role
+from everypoint.base.artifacts.points import NO_RANGE, Corrections, Role
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.points.labels import Labels
 from everypoint.data.points.numbers import Numbers
-from everypoint.data.points.query_rows import cell_of, frame_of, outside_frame, rows_of
+from everypoint.data.points.query_rows import Rows, cell_of, frame_of, outside_frame, rows_of, until_of
 from everypoint.data.points.reading import read_labels
 from everypoint.data.points.roles import ROLE_COLUMNS, changed_cells, roles_in
 from everypoint.data.points.table import Sheet, Table
@@ -42,6 +43,7 @@ class Place(NamedTuple):
     x: float = math.nan  # raster pixels of the original frame; NaN for hidden points whose place is unknown
     y: float = math.nan
     visible: bool = True
+    until: int | None = None  # the last frame of an occlusion, counted like t; see `Corrections`
 
 
 # ------------------------------------------------------------------------------------------------ reading
@@ -56,8 +58,7 @@ def queries_of(labels: Labels, meta: VideoMeta) -> tuple[np.ndarray, list[str], 
         queries float32 [N, 3] (t, x, y), where t is an index among the frames in use, their ids, and the corrections.
     """
     rows = labels.rows
-    steps, rest = np.divmod(rows.t - meta.start, meta.stride)
-    used = (rest == 0) & (steps >= 0) & (steps < meta.frames)
+    steps, until, used = _in_use(rows, meta)
     if not used.all():
         left = f"{(~used).sum()} of {len(used)} rows are left out, because their frames are not in use"
         log.warning("%s: %s", labels.name, left)
@@ -70,8 +71,23 @@ def queries_of(labels: Labels, meta: VideoMeta) -> tuple[np.ndarray, list[str], 
     corrected = np.flatnonzero(others)
     corrected = corrected[np.argsort(rows.track[corrected], kind="stable")]
     column = np.searchsorted(tracks, rows.track[corrected])
-    corrections = Corrections(column, places[corrected], rows.visible[corrected])
+    corrections = Corrections(column, places[corrected], rows.visible[corrected], until[corrected])
     return places[queries], [rows.ids[track] for track in tracks], corrections
+
+
+def _in_use(rows: Rows, meta: VideoMeta) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
+    """The t and until of each row among the frames in use, and whether the row concerns any of these frames."""
+    steps, rest = np.divmod(rows.t - meta.start, meta.stride)
+    used = (rest == 0) & (steps >= 0) & (steps < meta.frames)
+    last = np.clip((rows.until - meta.start) // meta.stride, NO_RANGE, meta.frames - 1)
+    late = np.flatnonzero(~used & (last > steps) & (last >= 0))  # occlusions that start in a frame that is not in use
+    taken = set(zip(rows.track[used].tolist(), steps[used].tolist(), strict=True)) if len(late) else set()
+    for k in late:
+        free = (t for t in range(max(steps[k] + 1, 0), last[k] + 1) if (rows.track[k], t) not in taken)
+        if (first := next(free, None)) is not None:
+            steps[k], used[k] = first, True
+            taken.add((rows.track[k], first))
+    return steps, last, used
 
 
 # ------------------------------------------------------------------------------------------------ writing
@@ -128,8 +144,9 @@ def write_labels(path: Path, meta: VideoMeta, labels: Labels) -> None:
 def places_of(labels: Labels) -> dict[str, list[Place]]:
     """The rows of each track, by id; t counts the frames of the source."""
     rows, found = labels.rows, {name: list[Place]() for name in labels.rows.ids}
-    for track, *place in zip(*(of.tolist() for of in (rows.track, rows.t, rows.x, rows.y, rows.visible)), strict=True):
-        found[rows.ids[track]].append(Place(*place))
+    columns = rows.track, rows.t, rows.x, rows.y, rows.visible, rows.until
+    for track, t, x, y, visible, until in zip(*(of.tolist() for of in columns), strict=True):
+        found[rows.ids[track]].append(Place(t, x, y, visible, None if until == NO_RANGE else until))
     return found
 
 
@@ -178,12 +195,14 @@ def _write(
     rows, used = _tracks_in(table), range(meta.start, meta.start + meta.frames * meta.stride, meta.stride)
     comma = any("," in cells[table.columns[name]] for of in rows.values() for cells in of.values() for name in "xy")
     changed = changed_cells(roles_in(table), roles)
-    table, added = table.with_columns("id", "visible", *dict.fromkeys(name for of in changed.values() for name in of))
+    needed = ["until"] if any(place.until is not None for places in tracks.values() for place in places) else []
+    needed += dict.fromkeys(name for of in changed.values() for name in of)
+    table, added = table.with_columns("id", "visible", *needed)
     rows = {label: {t: cells + [""] * added for t, cells in of.items()} for label, of in rows.items()}
     for label, places in tracks.items():
         if places and not any(place.visible for place in places):
             raise InputError(f"the track {shown(label)!r} would be occluded in all frames", cure="remove it instead")
-        for _, x, y, seen in places:
+        for _, x, y, seen, _ in places:
             if seen and not (0 <= x <= meta.original_width and 0 <= y <= meta.original_height):
                 raise outside_frame(f"the track {shown(label)!r} cannot be saved", x, y, meta)
         before, blank = rows.get(label, {}), [""] * len(table.header)
@@ -191,11 +210,10 @@ def _write(
             blank[column] = next((cells[column] for cells in before.values() if cells[column]), "")
         for cells, (name, text) in itertools.product([blank, *before.values()], changed.get(label, {}).items()):
             cells[table.columns[name]] = cell_of(text)
-        kept = {t: cells for t, cells in before.items() if t not in used}
-        frames = [used[place.t] for place in places]
+        kept = _outside(before, used, table)
         written = {
-            t: _written(before.get(t, blank), table, t, place, "," if comma else ".")
-            for t, place in zip(frames, places, strict=True)
+            used[place.t]: _written(before.get(used[place.t], blank), table, place, used, "," if comma else ".")
+            for place in places
         }
         rows[label] = kept | written if before and next(iter(before)) in kept else written | kept
     number = table.columns["id"]  # rows without an id are named by their lines, which may change now
@@ -208,15 +226,31 @@ def _write(
         path.unlink(missing_ok=True)
 
 
-def _written(cells: list[str], table: Table, t: int, place: Place, sign: str) -> list[str]:
-    """A copy of a row's cells with this place at frame t of the source. ``sign`` is the decimal sign."""
+def _outside(rows: dict[int, list[str]], used: range, table: Table) -> dict[int, list[str]]:
+    """The rows of a track in frames that are not in use. Of an occlusion, the parts before and after them remain."""
+    kept = {t: cells for t, cells in rows.items() if t not in used}
+    for t, cells in rows.items():
+        until = until_of(cells, t, table, 0)
+        if covered := used[bisect.bisect_left(used, t) : bisect.bisect_right(used, until)]:
+            after = next(later for later in itertools.count(covered[-1] + 1) if later not in rows)
+            for first, last in ((t, covered[0] - 1), (after, until)):
+                if first <= last:
+                    kept[first] = list(cells)
+                    kept[first][table.columns["t"]], kept[first][table.columns["until"]] = str(first), str(last)
+    return kept
+
+
+def _written(cells: list[str], table: Table, place: Place, used: range, sign: str) -> list[str]:
+    """A copy of a row's cells with this place, which counts the frames ``used``. ``sign`` is the decimal sign."""
     x, y = (
         "" if math.isnan(value) else np.format_float_positional(np.float32(value), trim="-").replace(".", sign)
         for value in place[1:3]
     )
+    until = "" if place.until is None else str(used[min(place.until, len(used) - 1)])
+    values = {"t": str(used[place.t]), "x": x, "y": y, "visible": str(int(place.visible)), "until": until}
     cells = list(cells)
-    for name, value in {"t": str(t), "x": x, "y": y, "visible": str(int(place.visible))}.items():
-        cells[table.columns[name]] = value
+    for name in values.keys() & table.columns:
+        cells[table.columns[name]] = values[name]
     return cells
 
 
@@ -233,5 +267,6 @@ def arrays_of(points: Sequence[Sequence[Place]]) -> tuple[np.ndarray, Correction
         np.array([n for n, _ in others], int),
         np.array([place[:3] for _, place in others], np.float32).reshape(-1, 3),
         np.array([place.visible for _, place in others], bool),
+        np.array([NO_RANGE if place.until is None else place.until for _, place in others], int),
     )
     return queries, corrections

@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from everypoint.base.artifacts.points import NO_RANGE
 from everypoint.base.artifacts.stored_tracks import DOUBTFUL, spreadsheet_safe
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.reading.text import WESTERN
@@ -38,6 +39,7 @@ class Rows(NamedTuple):
     x: np.ndarray  # float [R]; NaN for hidden points whose place is unknown
     y: np.ndarray
     visible: np.ndarray  # bool [R]
+    until: np.ndarray  # int [R], the last frame of an occlusion, or NO_RANGE
 
 
 def rows_of(table: Table) -> Iterator[tuple[int, str, list[str]]]:
@@ -65,7 +67,7 @@ def units_of(table: Table) -> tuple[str, ...]:
 def read_rows(table: Table, visibility: Visibility | None = None) -> Rows:
     """The rows of a table that are not unsure, each checked for itself. A row without an id is named by its line."""
     numbers, tracks, visibility = Numbers(), dict[str, int](), visibility or Visibility(table)
-    track, lines, ts, statuses = (array("q") for _ in range(4))
+    track, lines, ts, statuses, untils = (array("q") for _ in range(5))
     xs, ys = array("d"), array("d")
     t, x, y = (table.columns[name] for name in "txy")
     for line, name, cells in rows_of(table):
@@ -81,22 +83,34 @@ def read_rows(table: Table, visibility: Visibility | None = None) -> Rows:
         lines.append(line)
         ts.append(frame_of(cells[t], numbers, table, line))
         statuses.append(status)
+        untils.append(until_of(cells, ts[-1], table, line))
+        if untils[-1] != NO_RANGE and status == Status.VISIBLE:
+            raise table.wrong(line, "until is the last frame of an occlusion, but the row is visible", "empty the cell")
     if doubt := numbers.doubt():
         raise table.wrong(*doubt)
     columns = [np.asarray(column) for column in (track, lines, ts, xs, ys)]
     visible, unsure = np.equal(statuses, Status.VISIBLE), np.equal(statuses, Status.UNSURE)
     if plain(table.header[t]) == SOURCE_FRAME:  # a row that somebody has picked from tracks.csv is meant as a query
         visible |= unsure & (np.bincount(columns[0])[columns[0]] == 1)
-    return Rows(list(tracks), *(column[visible | ~unsure] for column in (*columns, visible)))
+    return Rows(list(tracks), *(column[visible | ~unsure] for column in (*columns, visible, np.asarray(untils))))
 
 
-def frame_of(text: str, numbers: Numbers, table: Table, line: int) -> int:
+def until_of(cells: list[str], t: int, table: Table, line: int) -> int:
+    """The last frame of the occlusion that a row starts in frame t, or ``NO_RANGE``."""
+    if "until" not in table.columns or (text := cells[table.columns["until"]]).strip().lower() in MISSING:
+        return NO_RANGE
+    if (until := frame_of(text, Numbers(), table, line, "until")) < t:
+        raise table.wrong(line, f"the occlusion starts in frame {t}, but until is {until}")
+    return until
+
+
+def frame_of(text: str, numbers: Numbers, table: Table, line: int, column: str = "t") -> int:
     """The frame number in a cell."""
     text = text.strip()
     if text.isdecimal() and len(text) < 10:
         return int(text)
     value = numbers.read(text, line)
-    column = shown(table.header[table.columns["t"]].strip())[:40] if "t" in table.columns else "t"
+    column = shown(table.header[table.columns[column]].strip())[:40] if column in table.columns else column
     if not math.isfinite(value):
         raise table.wrong(line, f"{column} is {shown(text)[:40]!r}, which is not a number")
     if value != int(value) or not 0 <= value < 1e15:
@@ -162,7 +176,7 @@ def warn_of(table: Table, rows: Rows) -> None:
     """Warn of likely mistakes: a legacy encoding, a missing column id, and ids that differ only in case or spaces."""
     if table.encoding == WESTERN and not all(map(str.isascii, rows.ids)):
         log.warning("%s is not Unicode; if names look wrong, save it as 'CSV UTF-8'", table.name)
-    if "id" not in table.columns and len(table.header) > 3 + ("visible" in table.columns):
+    if "id" not in table.columns and len(table.header) > 3 + len(table.columns.keys() & {"visible", "until"}):
         log.warning("%s has no column id, so points are named by their lines", table.name)
     alike: dict[str, str] = {}
     for name in rows.ids:

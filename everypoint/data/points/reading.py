@@ -10,6 +10,7 @@ from pathlib import Path
 import numpy as np
 
 from everypoint import geometry
+from everypoint.base.artifacts.points import NO_RANGE
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.sections import FramesOptions
 from everypoint.data.points.formats import deeplabcut, imagej, particles, sleap, trackmate
@@ -81,6 +82,7 @@ def _read_ours(source: Source, last: int | None) -> Labels:
     rows = read_rows(table, visibility := Visibility(table))
     first = first_frame(table, rows.t, rows.line, time, last)
     rows = rows._replace(t=rows.t - first, x=rows.x / width, y=rows.y / height)
+    rows.until[rows.until != NO_RANGE] -= first
     if header == NAPARI:
         rows = rows._replace(x=geometry.index_to_raster(rows.x), y=geometry.index_to_raster(rows.y))
     if across or down:

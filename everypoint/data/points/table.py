@@ -36,6 +36,7 @@ NAMES = {  # the columns that mean something, and the names under which people w
     "y": ("y",),
     "id": ("id", "name", "point", "pointid", "pointname", "track", "trackid", "trackname"),
     "visible": ("visible", "visibility"),
+    "until": ("until",),
     "group": ("group", "individual", "animal"),
     "line_to": ("lineto",),
     "colour": ("colour", "color"),

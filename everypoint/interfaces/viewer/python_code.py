@@ -7,6 +7,7 @@ from typing import Any
 
 import numpy as np
 
+from everypoint.base.artifacts.points import NO_RANGE
 from everypoint.data.points.queries_csv import Place
 from everypoint.interfaces.viewer.document.items import Marked
 from everypoint.interfaces.viewer.opened import Opened
@@ -75,12 +76,14 @@ def _corrections(marked: Sequence[Marked]) -> str:
     if not others:
         return ""
     places = "".join(f"        {_triple(place)},\n" for _, place in others)
+    last = [NO_RANGE if place.until is None else place.until for _, place in others]
+    until = f"    until=np.array({last}),  # the last frame of an occlusion\n" if max(last) > NO_RANGE else ""
     return f"""corrections = everypoint.Corrections(
     column=np.array({[n for n, _ in others]}),  # which point
     places=np.array([  # t, x, y
 {places}    ], np.float32),
     visible=np.array({[place.visible for _, place in others]}),
-)
+{until})
 """
 
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from numpy.typing import ArrayLike
 
-from everypoint.base.artifacts.points import Corrections
+from everypoint.base.artifacts.points import NO_RANGE, Corrections
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.base.numerics.conversion import to_numpy
 from everypoint.config.load import checked
@@ -75,7 +75,7 @@ def asked_points(
         request = given if isinstance(given, Request) else _request_of_rows(given, ids, meta)
     if corrections is None:
         return request
-    corrections = Corrections(*map(to_numpy, corrections))
+    corrections = Corrections(*(to_numpy(part) for part in corrections if part is not None))
     _check_corrections(corrections, len(request.queries), meta)
     return request._replace(corrections=corrections)
 
@@ -168,10 +168,13 @@ def _checked_points(points: ArrayLike, meta: VideoMeta) -> np.ndarray:
 
 def _check_corrections(corrections: Corrections, count: int, meta: VideoMeta) -> None:
     """Raise :class:`InputError` for a correction outside the video, or of a point that does not exist."""
-    column, places, visible = corrections
+    column, places, visible, _ = corrections
     places = np.array(places, np.float64)
     places[~np.asarray(visible), 1:] = 0  # where a point is hidden, only the frame counts
     _checked_points(places, meta)
+    until = corrections.ranges()
+    if until.shape != column.shape or ((until != NO_RANGE) & ((visible > 0) | (until < places[:, 0]))).any():
+        raise InputError("the corrections' until is wrong", "it must be -1, or the last frame of an occlusion")
     if not np.isin(column, np.arange(count)).all():
         raise InputError(f"a correction names point {column.max()}", f"the {count} points are counted from 0")
 

@@ -58,7 +58,7 @@ class Learner:
     def _digest(self, labels: Corrections) -> str:
         """Identifies the peaks among those of these frames."""
         options = [self.options.depends(), self.backbone.weights, self.backbone.precision, self.seed]
-        return fingerprint_of([VERSION, options, self.frames.shape, repr([of.tolist() for of in labels])])
+        return fingerprint_of([VERSION, options, self.frames.shape, repr([of.tolist() for of in labels[:3]])])
 
     @default_modes()
     def _learn(self, labels: Corrections) -> np.ndarray:

@@ -8,7 +8,7 @@ from typing import Any
 
 from everypoint.applications.segmentation.numbering import numbers_of, with_numbers
 from everypoint.base.artifacts import atomic
-from everypoint.base.artifacts.points import Corrections, Role
+from everypoint.base.artifacts.points import NO_RANGE, Corrections, Role
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.marks.mark import Mark
 from everypoint.data.marks.reading import read_marks
@@ -103,8 +103,9 @@ class PointsFile(Sidecar):
 def points_of(queries: Any, ids: Iterable[str], corrections: Corrections) -> list[Marked]:
     """Queries [N, 3] with their corrections, as points."""
     found = [Marked(str(name), [Place(int(t), x, y)]) for name, (t, x, y) in zip(ids, queries.tolist(), strict=True)]
-    for column, (t, x, y), visible in zip(*(part.tolist() for part in corrections), strict=True):
-        found[column].places.append(Place(int(t), x, y, visible))
+    parts = *corrections[:3], corrections.ranges()
+    for column, (t, x, y), visible, until in zip(*(part.tolist() for part in parts), strict=True):
+        found[column].places.append(Place(int(t), x, y, visible, None if until == NO_RANGE else until))
     return found
 
 

@@ -52,6 +52,7 @@ class SentPlace(BaseModel):
     x: Coordinate
     y: Coordinate
     visible: bool
+    until: int | None = None
 
 
 class SentPoint(BaseModel):
@@ -67,7 +68,7 @@ class SentPoint(BaseModel):
 
     def marked(self) -> Marked:
         """The same in the types of the library."""
-        places = [Place(place.t, place.x, place.y, place.visible) for place in self.places]
+        places = [Place(place.t, place.x, place.y, place.visible, place.until) for place in self.places]
         return Marked(self.id, places, Role(self.group, self.lines, self.colour), self.model)
 
 
@@ -104,7 +105,7 @@ def points_data(points: list[Marked], others: Iterable[str] = ()) -> list[dict[s
         {
             "id": point.id,
             "places": [
-                {name: None if math.isnan(value) else value for name, value in place._asdict().items()}
+                {name: None if math.isnan(of) else of for name, of in place._asdict().items() if of is not None}
                 for place in point.places
             ],
         }
@@ -126,7 +127,7 @@ def point_items(points: list[Marked], others: Iterable[str] = ()) -> list[Item]:
 def point_of(item: Item) -> Marked:
     """The point of an item, with positions as its file holds them."""
     point = SentPoint.model_validate(item | {"id": item.get("name")}).marked()
-    places = [Place(t, float(np.float32(x)), float(np.float32(y)), visible) for t, x, y, visible in point.places]
+    places = [place._replace(x=float(np.float32(place.x)), y=float(np.float32(place.y))) for place in point.places]
     return point._replace(places=places)
 
 
@@ -151,6 +152,8 @@ def checked_point(item: Item) -> Item:
     point = point_of(item)
     if not point.places or not point.places[0].visible:
         raise InputError(f"the point {shown(point.id)!r} has no query")
+    if any(place.until is not None and (place.visible or place.until < place.t) for place in point.places):
+        raise InputError(f"the point {shown(point.id)!r} has a range of frames that is no occlusion")
     return point_items([point], point.role.lines)[0]
 
 

@@ -11,7 +11,8 @@ import numpy as np
 
 from everypoint.base.artifacts.points import Corrections
 from everypoint.base.track_arrays import TracksWithError, concatenate_tracks, cut
-from everypoint.data.points.queries_csv import Place
+from everypoint.data.points.queries_csv import Place, arrays_of
+from everypoint.trackers.corrections import with_queries
 from everypoint.trackers.preview import LiveTracks, Rank
 
 MEMORY = 300e6  # bytes of tracks, above which the least recently used ones are evicted
@@ -46,7 +47,8 @@ def runs(known: np.ndarray) -> list[tuple[int, int]]:
 
 def key_of(places: Sequence[Place]) -> str:
     """The cache key of a track: its query and corrections as JSON, as exact as files hold them."""
-    return json.dumps([[t, float(np.float32(x)), float(np.float32(y)), visible] for t, x, y, visible in places])
+    rows = [[t, float(np.float32(x)), float(np.float32(y)), visible, until] for t, x, y, visible, until in places]
+    return json.dumps([row if row[-1] is not None else row[:-1] for row in rows])
 
 
 def places_of(key: str) -> list[Place]:
@@ -61,8 +63,7 @@ def is_anchored(key: str) -> bool:
 
 def given_by(key: str) -> Corrections:
     """The query and the corrections from which :func:`key_of` has made a key."""
-    places = np.array(json.loads(key), np.float32).reshape(-1, 4)
-    return Corrections(np.zeros(len(places), int), places[:, :3], places[:, 3] > 0)
+    return with_queries(*arrays_of([places_of(key)]))
 
 
 class Board:

@@ -79,4 +79,4 @@ def _target(t: int, meta: VideoMeta) -> int:
 
 def _key(places: Sequence[Place]) -> str:
     """A cache key of places that does not depend on their order, or on the rounding to float32 when they are saved."""
-    return key_of(sorted(Place(t, float(np.float32(x)), float(np.float32(y)), seen) for t, x, y, seen in places))
+    return key_of(sorted(Place(t, float(np.float32(x)), float(np.float32(y)), seen) for t, x, y, seen, _ in places))

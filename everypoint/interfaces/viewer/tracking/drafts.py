@@ -11,12 +11,11 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 
 from everypoint import geometry
-from everypoint.base.artifacts.points import Corrections
 from everypoint.base.track_arrays import TrackArrays, TracksWithError, concatenate_tracks, cut, empty_tracks
 from everypoint.data.points.queries_csv import Place
 from everypoint.data.video.frame_cache import FrameCache
 from everypoint.errors import EverypointError
-from everypoint.interfaces.viewer.tracking.board import Board, key_of, runs
+from everypoint.interfaces.viewer.tracking.board import Board, given_by, key_of, runs
 from everypoint.trackers.corrections import hidden_from, pin
 from everypoint.trackers.draft import Arrived, Draft
 from everypoint.trackers.preview import Rank
@@ -46,7 +45,9 @@ class Corrected:
         self.key = key_of(places)
         shown = sorted((place for place in places if place.visible), key=lambda place: place.t)
         self.shown = np.array([place[:3] for place in shown]).reshape(-1, 3)
-        self.marks = np.array([place[:3] for place in places if not place.visible]).reshape(-1, 3)
+        self.marks = np.array([place[:3] for place in places if not place.visible and place.until is None]).reshape(
+            -1, 3
+        )
         self.followed: dict[str, tuple[Place, range]] = {}
         ends = [-1, *(place.t for place in shown), frames]
         for before, place, after in zip(ends, shown, ends[2:], strict=False):
@@ -235,8 +236,8 @@ class Drafts:
             rows = blended(paths._replace(tracks=np.nan_to_num(paths.tracks)), away.argmin(1), away)
         else:
             known, rows = np.zeros(len(frames), bool), TracksWithError.of(empty_tracks(len(frames), np.zeros((1, 3))))
-        count, known = len(point.shown), known | np.isin(frames, point.shown[:, 0])
-        given = Corrections(np.zeros(count, int), point.shown - [frames.start, 0, 0], np.ones(count, bool))
+        known, given = known | np.isin(frames, point.shown[:, 0]), given_by(point.key)
+        given = given._replace(places=given.places - [frames.start, 0, 0], until=given.ranges() - frames.start)
         pin(rows, given, range(len(frames)))
         for first, last in runs(known):
             self._board.write([point.key], frames.start + first, cut(rows, range(first, last), [0]), Rank.DRAFT)

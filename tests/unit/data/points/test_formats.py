@@ -47,7 +47,7 @@ def read(video):
             text, file = file, video.with_name("clip.queries.csv")
             file.write_bytes(text.encode() if isinstance(text, str) else text)
         found = places_of(read_labels(file, meta, only_entry(video)))
-        return {name: [(t, round(x, 3), round(y, 3)) for t, x, y, seen in of if seen] for name, of in found.items()}
+        return {name: [(t, round(x, 3), round(y, 3)) for t, x, y, seen, _ in of if seen] for name, of in found.items()}
 
     return places
 
@@ -57,7 +57,7 @@ def assert_mice(labels, frames=range(12), roles=ROLES):
     assert list(found) == list(ROLES)
     for n, places in enumerate(found.values()):
         assert [place.t for place in places] == list(frames)
-        assert np.abs(np.array(places)[:, 1:3] - XY[list(frames), n]).max() < EXACT
+        assert np.abs(np.array(places, float)[:, 1:3] - XY[list(frames), n]).max() < EXACT
     assert labels.roles == roles
 
 
@@ -100,7 +100,9 @@ def test_through_calibrated_tables(tmp_path, program):
     }[program]
     rows = [row.format(t=t, slice=t + 1, n=n, x=x, y=y) for t in range(12) for n, (x, y) in enumerate(units[t])]
     (tmp_path / "a.csv").write_text(head + "".join(rows))
-    found = np.array(list(places_of(read_labels(tmp_path / "a.csv", CALIBRATED)).values())).swapaxes(0, 1)
+    found = np.array(list(places_of(read_labels(tmp_path / "a.csv", CALIBRATED)).values()), float)[..., :4].swapaxes(
+        0, 1
+    )
     assert (range(12) == found[..., 0].T).all()
     assert np.abs(found[..., 1:3] - XY).max() < EXACT
 

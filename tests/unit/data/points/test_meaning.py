@@ -44,7 +44,7 @@ BOOLEANS = [("1", "0"), ("TRUE", "FALSE"), ("True", "False"), ("yes", "no"), ("W
 def labels_in(text, meta=META):
     """The rows (t, x, visible) of the first point; x is None where the position is unknown."""
     places = next(iter(places_of(read_labels(Path("points.csv"), meta, text=text)).values()))
-    return [(t, None if np.isnan(x) else x, visible) for t, x, _, visible in places]
+    return [(t, None if np.isnan(x) else x, visible) for t, x, _, visible, _ in places]
 
 
 @pytest.mark.parametrize("kind", ["csv", "napari", "deeplabcut", pytest.param("sleap", marks=pytest.mark.slow)])

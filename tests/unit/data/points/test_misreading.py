@@ -171,7 +171,7 @@ def test_a_node_that_is_not_visible_is_occluded_without_a_position(tmp_path, par
     labels = labels_of("clip.mp4", (1, [("a", 3, True)]), (4, [("a", 4, False)]))
     labels[1][0].points["xy"][1] = parked
     sleap_io.save_slp(labels, str(tmp_path / "a.slp"))
-    np.testing.assert_equal(places_of(read_labels(tmp_path / "a.slp", META))["tail"][1], (4, np.nan, np.nan, False))
+    np.testing.assert_equal(places_of(read_labels(tmp_path / "a.slp", META))["tail"][1], (4, np.nan, np.nan, False, 4))
 
 
 # ------------------------------------------------------------------------------------- a column names the video

@@ -69,7 +69,7 @@ def test_a_run_of_an_earlier_release():
     before = load_queries(stored / "queries.npz")
     assert points.tolist() == before[0].tolist()
     assert ids.tolist() == list(before[1])
-    assert [column.tolist() for column in corrections] == [column.tolist() for column in before[2]]
+    assert [column.tolist() for column in corrections[:3]] == [column.tolist() for column in before[2][:3]]
     annotations = load_npz(stored / "annotations.npz")
     np.testing.assert_array_equal(truth, annotations["points"])
     np.testing.assert_array_equal(occluded, annotations["occluded"])
