@@ -101,24 +101,6 @@ scripts:
     trackers: [draft, live, quick, motion-model, cadex-fast, omnimotion-fast]
   first-run: {command: speed/first_run.py demo, timing: true, trackers: [quick, cadex-fast, omnimotion-fast]}
   noise: {command: accuracy/gate.py --noise, by_name: true}
-  ladder:
-    command: accuracy/configured.py experiments/omnimotion-ladder.yaml short horsejump-high dog soapbox
-    by_name: true
-  short-trainings:
-    command: accuracy/configured.py benchmarks/configs/short_trainings.yaml short horsejump-high dog
-    by_name: true
-  cadex-on-a-horse:
-    command: >-
-      accuracy/configured.py benchmarks/configs/short_trainings.yaml short horsejump-high
-      --methods raft-chained cadex-in-metres short-cadex cadex-no-long-range
-    by_name: true
-  cadex-on-a-dog:
-    command: >-
-      accuracy/configured.py benchmarks/configs/short_trainings.yaml short dog --max-frames 8
-      --methods raft-chained cadex-in-metres short-cadex
-    by_name: true
-  cadex-schedule: {command: accuracy/configured.py benchmarks/configs/cadex_schedule.yaml short horsejump-high, by_name: true}
-  robot-trainings: {command: accuracy/configured.py benchmarks/configs/robot_trainings.yaml robots stack-1, by_name: true}
   long-steps: {command: accuracy/long_videos.py steps, trackers: [quick], by_name: true}
   long-replay: {command: accuracy/long_videos.py replay, trackers: [quick], by_name: true}
   long-cores: {command: accuracy/long_videos.py cores, trackers: [quick], timing: true, by_name: true}

@@ -2,12 +2,13 @@
 
 headline:
   suite: whole
-  trackers: [lucas-kanade, draft, live, quick, motion-model, cadex-fast, omnimotion-fast, CoTracker3]
+  trackers: [BootsTAPNext, CoTracker3, quick, motion-model, cadex-fast, omnimotion-fast, live, lucas-kanade]
   columns:
-    - {title: "AJ, TAP-Vid-DAVIS", value: aj}
-    - {title: "AJ, robots", value: aj, suite: robots}
-    - {title: "AJ, long videos", value: aj, suite: long}
-    - &time {title: ms per frame, value: seconds, per: frames, times: 1000, digits: 0}
+    - {title: mean AJ, value: aj}
+    - {title: india, value: aj, clips: [india]}
+    - &judo {title: judo, value: aj, clips: [judo]}
+    - &camel {title: camel, value: aj, clips: [camel]}
+    - &bmx {title: bmx-trees, value: aj, clips: [bmx-trees]}
 
 whole:
   suite: whole
@@ -16,12 +17,12 @@ whole:
     - {title: δ avg, value: delta}
     - {title: OA, value: oa}
     - &india {title: "AJ, india", value: aj, clips: [india]}
-    - &judo {title: judo, value: aj, clips: [judo]}
-    - &camel {title: camel, value: aj, clips: [camel]}
-    - &bmx {title: bmx-trees, value: aj, clips: [bmx-trees]}
+    - *judo
+    - *camel
+    - *bmx
     - {title: "within 4 px before an occlusion, %", value: before, digits: 0}
     - {title: "after it, %", value: after, digits: 0}
-    - *time
+    - &time {title: ms per frame, value: seconds, per: frames, times: 1000, digits: 1}
 
 short:
   suite: short

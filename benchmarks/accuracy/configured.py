@@ -1,7 +1,6 @@
 """The AJ of each preset and variant of a configuration, from a run of the workflow on clips of the built data.
 
-    python benchmarks/accuracy/configured.py benchmarks/configs/short_trainings.yaml short horsejump-high dog
-    python benchmarks/accuracy/configured.py benchmarks/configs/robot_trainings.yaml robots stack-1
+    python benchmarks/accuracy/configured.py experiments/omnimotion-ladder.yaml short horsejump-high dog
 
 The query mode is strided. A stopped run resumes in benchmarks/out/configured.
 """

@@ -3,26 +3,28 @@
 from __future__ import annotations
 
 import io
+import math
 from typing import NamedTuple
 
 from benchmarks.common.runs import ROOT
 from benchmarks.workflow.digests import digest
+from benchmarks.workflow.records import RESULTS, read_rows
 from benchmarks.workflow.tables import Column, suite_rows
 from everypoint.base.artifacts import atomic
 
 PLOT = ROOT / "docs" / "images" / "accuracy-and-time.svg"
 AJ = Column(title="Average Jaccard", value="aj")
 TIME = Column(title="milliseconds per frame, on one core", value="seconds", per="frames", times=1000)
-DEFAULT, BASELINE, REFERENCE = "quick", "lucas-kanade", "CoTracker3"
+DEFAULT, BASELINE, PEERS = "quick", "lucas-kanade", ("BootsTAPNext", "CoTracker3")
 # Each label's offset from its dot, in points. Neighbours face different ways.
 OFFSETS = {
     BASELINE: (7, -3),
     "draft": (7, -3),
     "live": (7, -3),
-    DEFAULT: (-14, 9),
-    "motion-model": (-70, -11),
-    "cadex-fast": (-42, -13),
-    "omnimotion-fast": (-12, -14),
+    DEFAULT: (8, 2),
+    "motion-model": (-72, -13),
+    "cadex-fast": (-52, -11),
+    "omnimotion-fast": (-40, -25),
 }
 BLUE, ORANGE, GREY = "#0b62b8", "#c8500a", "#666666"
 
@@ -31,14 +33,17 @@ class Figures(NamedTuple):
     """All that the plot shows."""
 
     dots: dict[str, tuple[float, float]]  # milliseconds and AJ
-    line: float
+    lines: dict[str, float]  # the AJ of peers, whose times are unknown
+    noise: float  # two standard errors of the default's AJ
 
 
 def figures() -> Figures:
     """The figures of the committed rows."""
     rows = suite_rows("whole")
     dots = {name: (TIME.figure(rows[name]) or 0, AJ.figure(rows[name]) or 0) for name in OFFSETS if name in rows}
-    return Figures(dots, AJ.figure(rows[REFERENCE]) or 0)
+    mirrored = next(row for row in read_rows(RESULTS / "noise.csv") if row["tracker"] == f"`{DEFAULT}`")
+    noise = 2 * float(mirrored["root mean square"]) / math.sqrt(len(rows[DEFAULT]))
+    return Figures(dots, {name: AJ.figure(rows[name]) or 0 for name in PEERS}, noise)
 
 
 def is_current() -> bool:
@@ -53,11 +58,13 @@ def draw() -> None:
     import matplotlib as mpl
     from matplotlib.figure import Figure
 
-    shown, figure = figures(), Figure(figsize=(7, 3.1), layout="constrained")
+    shown, figure = figures(), Figure(figsize=(7, 3.6), layout="constrained")
     axes = figure.subplots()
-    axes.axhline(shown.line, color=GREY, linestyle="--", linewidth=1)
-    note = f"{REFERENCE}, in a third party's run"
-    axes.text(0.01, shown.line + 1, note, color=GREY, transform=axes.get_yaxis_transform())
+    for name, score in shown.lines.items():
+        axes.axhline(score, color=GREY, linestyle="--", linewidth=1)
+        note = f"{name}, in a third party's run"
+        axes.text(0.01, score + 0.8, note, color=GREY, transform=axes.get_yaxis_transform())
+    axes.errorbar(*shown.dots[DEFAULT], yerr=shown.noise, color=ORANGE, capsize=3)
     for name, dot in shown.dots.items():
         colour = {DEFAULT: ORANGE, BASELINE: GREY}.get(name, BLUE)
         label = {DEFAULT: f"{name} (default)", BASELINE: "OpenCV's Lucas-Kanade"}.get(name, name)

@@ -88,15 +88,15 @@ def test_one_command_tracks_a_video(everypoint, tmp_path):
     assert load_tracks(tmp_path / "results/clip/tracks/chain/tracks.npz").xy.shape[0] == 5
 
 
-def test_the_readmes_commands_lead_from_three_videos_to_a_scored_report(everypoint, tmp_path):
+def test_the_chains_commands_lead_from_three_videos_to_a_scored_report(everypoint, tmp_path):
     fetch_weights()
     scenes = "two_planes", "parallax", "occluder"
     for name in scenes:
         add_mp4(tmp_path, name, frames_of(name, 3))
         points, occluded = truth_of(name, 3)
         atomic.save_npz(tmp_path / f"{name}.annotations.npz", points=points, occluded=occluded)
-    block = next(text for text in page_blocks("sh", "../README.md") if "everypoint init" in text)
-    for program, *arguments in (shlex.split(line, comments=True) for line in block.splitlines()[:2]):
+    block = next(text for text in page_blocks("sh", "chain.md") if "everypoint init" in text)
+    for program, *arguments in (shlex.split(line, comments=True) for line in block.splitlines()):
         run = everypoint(*arguments, cwd=tmp_path, program=program)
         assert run.returncode == 0, run.stdout + run.stderr
         assert "WARNING" not in run.stdout + run.stderr

@@ -1,0 +1,70 @@
+"""The README's commands and its Python, as a visitor runs them from a fresh clone."""
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from everypoint.base.artifacts.stored_tracks import load_tracks
+from everypoint.data.assets.fetch import fetch
+from everypoint.errors import AssetError
+from tests.plugins import page_blocks
+from tests.workflow.conftest import ROOT, add_mp4, frames_of
+
+pytestmark = pytest.mark.slow
+DEMO, RUN, CLUSTER = page_blocks("sh", "../README.md")  # tests/slurm runs the commands of a cluster
+
+
+@pytest.fixture(scope="module")
+def clone(tmp_path_factory):
+    """Where the first commands put the clone."""
+    if not (ROOT / ".git").exists():
+        pytest.skip("not a git checkout")
+    try:
+        for name in ("bikes", "resnet18", "dinov2-vits14"):
+            fetch(name)
+    except AssetError as error:
+        pytest.skip(f"the demo's files are not available here: {error}")
+    return tmp_path_factory.mktemp("visitor") / "everypoint"
+
+
+def run(command, folder, clone):
+    """Run a command with the clone's code and this environment's packages, which `make venv` has installed."""
+    programs = Path(sys.executable).parent
+    environment = {name: value for name, value in os.environ.items() if not name.startswith(("MAKE", "MFLAGS"))}
+    environment |= {"PATH": f"{programs}{os.pathsep}{os.environ['PATH']}", "PYTHONPATH": str(clone)}
+    environment |= {"URL": str(ROOT), "PROGRAMS": str(programs)}
+    done = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout + done.stderr
+
+
+def test_two_commands_lead_to_the_demos_report(clone):
+    installed = 'make() { command make "$@" BIN="$PROGRAMS" --assume-old=.venv/stamp; }\n'
+    printed = run(["bash", "-ec", installed + DEMO.replace("URL", '"$URL"')], clone.parent, clone)
+    assert "report.html" in printed.strip().splitlines()[-1]
+    page = (clone / "demo/results/report.html").read_text("utf-8")
+    assert all(name in page for name in ("bikes", "quick", "omnimotion-fast", "cadex-fast"))
+
+
+def test_the_workflow_tracks_the_videos_of_a_folder(clone, tmp_path):
+    add_mp4(tmp_path, "clip", frames_of("occluder", 5))
+    run(["bash", "-ec", RUN], tmp_path, clone)
+    assert load_tracks(tmp_path / "results/clip/tracks/quick/tracks.npz").xy.shape[0] == 5
+    for name in ("results/report.html", "results/clip/tracks/quick/tracks.csv", "profiles/slurm/partitions.yaml"):
+        assert (tmp_path / name).is_file()
+
+
+def test_the_python_prints_the_rows_that_the_readme_shows(clone, tmp_path):
+    (code,), (shown,) = page_blocks("python", "../README.md"), page_blocks("text", "../README.md")
+    row = re.compile(r"^(\d+) \[ *([\d.]+) +([\d.]+)\] (True|False) ([\d.]+)$", re.MULTILINE)
+    found = row.findall(run([sys.executable, "-c", code], tmp_path, clone))
+    assert len(found) == 3
+    for (t, x, y, visible, confidence), wanted in zip(found, row.findall(shown), strict=True):
+        assert (t, visible) == (wanted[0], wanted[3])
+        assert float(confidence) == pytest.approx(float(wanted[4]), abs=0.25)  # processors differ in their last bits
+        if visible == "True":  # an occluded position is only a guess
+            assert (float(x), float(y)) == pytest.approx((float(wanted[1]), float(wanted[2])), abs=2)
