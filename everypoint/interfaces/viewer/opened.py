@@ -129,7 +129,7 @@ class Opened:
     def _description(self) -> dict[str, Any]:
         """What the page needs to know besides frames and tracks."""
         meta = self.meta
-        entry = self.video.entry
+        entry = self.video.own_entry
         return {
             "frames": meta.frames,
             "start": meta.start,

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Sequence
+import os
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -12,9 +13,10 @@ from everypoint.config.sections import FramesOptions
 from everypoint.data.video.paths import natural_key, shown
 from everypoint.data.video.sources.beside import SLEAP, is_labels
 from everypoint.data.video.sources.discover import Entry, discover, only_entry
+from everypoint.data.video.sources.recorded import RecordedSource, read_sources
 from everypoint.data.video.sources.recording import joined_entry
 from everypoint.errors import ConfigError, InputError
-from everypoint.pipeline.clip.runs import META, is_results, sources_in, tracked_source
+from everypoint.pipeline.clip.runs import META, is_results, recorded_source, tracked_source
 
 DEFAULT_PRESET = "quick"
 
@@ -31,6 +33,12 @@ class Video:
     frames: FramesOptions = field(default_factory=FramesOptions)  # which are shown, if there are no results
     cache: tuple[Path, float] | None = None  # the folder in which flows are kept, and their bytes at most
     preset: str = DEFAULT_PRESET  # gives the final tracks of clicks, outside of a motion model's panel
+    is_borrowed: bool = False  # a copy of a project lacks the video, so ``entry`` is that of the original project
+
+    @property
+    def own_entry(self) -> Entry | None:
+        """The source beside which people's work is read and saved; None if there is no such place."""
+        return None if self.is_borrowed else self.entry
 
     def to_json(self) -> dict[str, Any]:
         """The video as plain JSON values."""
@@ -52,6 +60,7 @@ class Video:
             FramesOptions.model_validate(values["frames"]),
             cache and (Path(cache[0]), cache[1]),
             values["preset"],
+            values["is_borrowed"],
         )
 
 
@@ -66,14 +75,16 @@ def find_videos(path: Path, frames: FramesOptions | None = None) -> list[Video]:
         raise InputError(f"{shown(path)} does not exist", cure="name a folder of results or a video")
     if is_labels(path):
         return [_labelled(path, frames or FramesOptions())]
-    found = [path] if is_results(path) else [item.parents[1] for item in path.glob(f"*/{META}")]
+    found = [Path(os.path.abspath(path))] if is_results(path) else [item.parents[1] for item in path.glob(f"*/{META}")]
     if not found:
         return [_without_results(entry, frames) for entry in discover(path)]
-    sources = sources_in(found[0].parent)
-    return [
-        Video(folder.name, folder, tracked_source(folder, sources))
-        for folder in sorted(found, key=lambda folder: natural_key(folder.name))
-    ]
+    sources = read_sources(found[0].parent)
+    return [_of_results(folder, sources) for folder in sorted(found, key=lambda folder: natural_key(folder.name))]
+
+
+def _of_results(folder: Path, sources: Mapping[str, RecordedSource]) -> Video:
+    source = recorded_source(folder.name, sources)
+    return Video(folder.name, folder, tracked_source(folder, sources), is_borrowed=bool(source and source.original))
 
 
 def joined_video(items: Sequence[str], frames: FramesOptions | None = None) -> Video:

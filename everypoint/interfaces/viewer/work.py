@@ -23,12 +23,12 @@ class Work:
 
     def __init__(self, video: Video, meta: VideoMeta, kept: Kept) -> None:
         self.images = Images()
-        self.points = PointsFile(video.entry, meta)
-        self.measure = MeasureFile(video.entry, meta)
+        self.points = PointsFile(video.own_entry, meta)
+        self.measure = MeasureFile(video.own_entry, meta)
         drawn = functools.cache(lambda: _drawn_names(video, meta))
-        self.marks = MarksFile(video.entry, meta, drawn)
+        self.marks = MarksFile(video.own_entry, meta, drawn)
         stores: dict[str, Any] = {"point": self.points, "measure": self.measure, "object": self.marks}
-        stores["paint"] = PaintFolder(video.entry, meta, self.images)
+        stores["paint"] = PaintFolder(video.own_entry, meta, self.images)
         self._recovery = _recovery(video, meta, kept, self.images)
         self.document = Document(stores, self._recovery, drawn)
 
@@ -39,7 +39,7 @@ class Work:
 
 def _recovery(video: Video, meta: VideoMeta, kept: Kept, images: Images) -> Recovery:
     """The store of unsaved work for these frames. Its key is the same for a video and for its results."""
-    source = (video.entry.path if video.entry else video.results or Path()).resolve()
+    source = (video.own_entry.path if video.own_entry else video.results or Path()).resolve()
     frames = meta.start, meta.stride, meta.frames
     folder = cache_entry("unsaved") / digest_of([source, *frames, *meta.original_size])
     origin = Origin(digest_of([source, *meta.original_size]), *frames)

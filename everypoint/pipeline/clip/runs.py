@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING, Any
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.video.cache import recall
 from everypoint.data.video.sources.discover import Entry, discover
-from everypoint.data.video.sources.names import JOINED, SHOT, SOURCES
+from everypoint.data.video.sources.names import SHOT
+from everypoint.data.video.sources.recorded import RecordedSource
 from everypoint.data.video.sources.recording import as_recorded
 from everypoint.errors import InputError
 
@@ -47,21 +48,22 @@ def run_inputs(video: Path | None, config: Config) -> dict[str, str]:
     return {stage: str(path) for stage, path in paths.items() if path.is_file()}
 
 
-def sources_in(results: Path) -> dict[str, Path]:
-    """The paths of the videos that a run has read, by name."""
-    known = recall(results / SOURCES, dict[str, tuple[str, str, str]]) or {}
-    return {name: Path(path.partition(JOINED)[0]) for name, (path, _, _) in known.items()}
-
-
 def parent_of(name: str) -> str:
     """The name of the video that a shot was cut from; any other name stays."""
     return SHOT.sub(r"\g<parent>", name)
 
 
-def source_of(name: str, sources: Mapping[str, Path]) -> Entry | None:
+def recorded_source(name: str, sources: Mapping[str, RecordedSource]) -> RecordedSource | None:
+    """What the results record of a video, or of the video that a shot was cut from."""
+    return sources.get(name) or sources.get(parent_of(name))
+
+
+def source_of(name: str, sources: Mapping[str, RecordedSource]) -> Entry | None:
     """The source of a video or shot, with the files beside it; None if it is gone, or part of a data set."""
-    path = sources.get(name) or sources.get(parent_of(name))
-    if path is None or not path.exists() or path.suffix == ".pkl":
+    if (source := recorded_source(name, sources)) is None:
+        return None
+    path = Path(source.readable)
+    if not path.exists() or path.suffix == ".pkl":
         return None
     try:
         entries = discover(path.parent if path.name == "color" else path, hints=False)
@@ -70,7 +72,7 @@ def source_of(name: str, sources: Mapping[str, Path]) -> Entry | None:
     return next((replace(entry, name=name) for entry in entries if entry.path == path), None)
 
 
-def tracked_source(folder: Path, sources: Mapping[str, Path]) -> Entry | None:
+def tracked_source(folder: Path, sources: Mapping[str, RecordedSource]) -> Entry | None:
     """The source of a video's folder of results, with all its files and its clock; None if one of them is gone."""
     if (entry := source_of(folder.name, sources)) is None:
         return None

@@ -11,7 +11,7 @@ from everypoint.base.artifacts.runs.run_options import load_run_options
 from everypoint.config.variants import runs_of
 from everypoint.data.video.sources.names import SHOT
 from everypoint.errors import shown, some
-from everypoint.pipeline.dataset.assignment import Assignment
+from everypoint.pipeline.dataset.assignment import Clips
 from everypoint.pipeline.dataset.clip_tables import SCHEMA, Row, joined
 from everypoint.pipeline.dataset.layout import ASSIGNMENT, DONE, UNFINISHED, Layout
 
@@ -21,11 +21,20 @@ NO_TRACKS = "its file of tracks is missing"
 logger = logging.getLogger(__name__)
 
 
-def with_missing_clips(layout: Layout, rows: pa.Table) -> pa.Table:
+def with_present_sources(rows: pa.Table, recorded: Clips) -> pa.Table:
+    """The rows with the paths at which their sources are now. A table has those of the run that wrote it."""
+    sources = [
+        recorded.get(name if shots is None else SHOT.sub(r"\g<parent>", name), (0, source))[1]
+        for name, shots, source in zip(*(rows[of].to_pylist() for of in ("name", "shots", "source")), strict=True)
+    ]
+    return rows.set_column(rows.column_names.index("source"), "source", pa.array(sources, pa.string()))
+
+
+def with_missing_clips(layout: Layout, rows: pa.Table, recorded: Clips) -> pa.Table:
     """The rows of a preset, in which each clip whose table or tracks are missing is unfinished. It warns of these."""
     files = list(zip(rows["shard"].to_pylist(), rows["part"].to_pylist(), rows["status"].to_pylist(), strict=True))
     lost = {file for file in set(files) if file[2] == DONE and not layout.tracks(*file[:2]).exists()}
-    missing = pa.Table.from_pylist(list(_rows_without_table(layout, rows)), SCHEMA)
+    missing = pa.Table.from_pylist(list(_rows_without_table(layout, rows, recorded)), SCHEMA)
     if lost:
         trackless = rows.filter([file in lost for file in files])
         for name, value in {"status": UNFINISHED, "cause": NO_TRACKS}.items():
@@ -42,9 +51,9 @@ def with_missing_clips(layout: Layout, rows: pa.Table) -> pa.Table:
     return joined([rows, missing])
 
 
-def _rows_without_table(layout: Layout, rows: pa.Table) -> Iterator[Row]:
+def _rows_without_table(layout: Layout, rows: pa.Table, recorded: Clips) -> Iterator[Row]:
     """A row for each recorded clip that has none. It also warns of the rows of clips that are not recorded."""
-    if not (recorded := Assignment.load(layout.results).clips):
+    if not recorded:
         logger.warning("%s is missing or damaged, so lost clips cannot be noticed.", shown(layout.results / ASSIGNMENT))
         return
     names = rows["name"].to_pylist()

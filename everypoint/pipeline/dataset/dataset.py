@@ -22,8 +22,9 @@ from everypoint.base.artifacts.stored_tracks import Tracks as StoredTracks
 from everypoint.data.video.sources.names import safe_name
 from everypoint.errors import InputError, nearest, shown
 from everypoint.pipeline.dataset import sources
+from everypoint.pipeline.dataset.assignment import Assignment
 from everypoint.pipeline.dataset.clip_tables import read_tables
-from everypoint.pipeline.dataset.completeness import with_missing_clips
+from everypoint.pipeline.dataset.completeness import with_missing_clips, with_present_sources
 from everypoint.pipeline.dataset.layout import DONE, Layout, is_dataset, presets_in
 from everypoint.pipeline.dataset.stage_tables import read_columns, stages_in
 from everypoint.pipeline.dataset.superseded import without_superseded
@@ -48,7 +49,9 @@ class ShardFiles(Layout):
 
     def rows(self) -> pa.Table:
         """One row per clip, also for those whose shards are missing."""
-        return with_missing_clips(self, without_superseded(self, read_tables(self)))
+        recorded = Assignment.load(self.results).clips
+        rows = with_present_sources(without_superseded(self, read_tables(self)), recorded)
+        return with_missing_clips(self, rows, recorded)
 
     def read(self, row: Mapping[str, Any]) -> StoredTracks:
         """The tracks of a clip."""

@@ -8,14 +8,13 @@ from pathlib import Path
 
 import numpy as np
 
-from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.horizons import for_display
 from everypoint.base.artifacts.points import NO_CORRECTIONS, save_queries
 from everypoint.base.artifacts.runs.run_options import load_run_options, save_run_options
 from everypoint.base.artifacts.stored_tracks import Tracks, save_tracks
 from everypoint.base.artifacts.video import VideoMeta, write_meta, write_video
 from everypoint.data.video.decoding.decode import stream_frames
-from everypoint.data.video.sources.names import SOURCES
+from everypoint.data.video.sources.recorded import RecordedSource, write_sources
 from everypoint.errors import InputError, shown
 from everypoint.pipeline.dataset import sources
 from everypoint.pipeline.dataset.dataset import open_dataset
@@ -52,7 +51,7 @@ def unpack_clip(results: Path, name: str | None, folder: Path) -> Path:
         found = for_display(dataset[name])
         if _frames_of(found) == _frames_of(tracks):  # a preset of an earlier run may have others
             save_tracks(own / "tracks" / dataset.preset / "tracks.npz", found)
-    atomic.write_json(folder / SOURCES, {entry.name: [row["source"], row["content"], row["source"]]})
+    write_sources(folder, {entry.name: RecordedSource.of([entry.path], row["content"])})
     save_run_options(folder, config)
     return own
 

@@ -16,10 +16,10 @@ from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.runs.fit_log import SCORES
 from everypoint.base.artifacts.stored_tracks import Tracks, load_tracks
 from everypoint.base.artifacts.video import load_frames, load_meta, stored_with_meta
-from everypoint.data.video.cache import recall
 from everypoint.data.video.paths import natural_key
 from everypoint.data.video.sources.discover import Entry
-from everypoint.data.video.sources.names import JOINED, SHOT, SOURCES
+from everypoint.data.video.sources.names import SHOT
+from everypoint.data.video.sources.recorded import read_sources
 from everypoint.errors import ArtifactError
 from everypoint.pipeline.dataset import sources
 from everypoint.pipeline.dataset.clip_tables import SCHEMA, Row, columns_of
@@ -40,8 +40,7 @@ class VideoFolders:
 
     def rows(self) -> pa.Table:
         """One row per video, with the columns of a shard's table. It reads every file of tracks once."""
-        known = recall(self.results / SOURCES, dict[str, tuple[str, str, str]]) or {}
-        paths = {name: path.partition(JOINED)[0] for name, (path, _, _) in known.items()}
+        paths = {name: source.readable for name, source in read_sources(self.results).items()}
         rows = [
             {"name": name, "source": paths.get(name) or paths.get(SHOT.sub(r"\g<parent>", name))}
             | ({"status": FAILED, "cause": cause} if cause else self._columns(name))

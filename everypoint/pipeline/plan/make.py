@@ -17,12 +17,12 @@ from everypoint.data.video.paths import VIDEO_SUFFIXES, is_image_name
 from everypoint.data.video.sources import badja
 from everypoint.data.video.sources.discover import Entry, discover, without_priors
 from everypoint.data.video.sources.names import with_label
+from everypoint.data.video.sources.recorded import read_sources
 from everypoint.errors import ConfigError, InputError, nearest, shown
 from everypoint.pipeline.plan.combinations import check_combinations
 from everypoint.pipeline.plan.lists.moves import KnownSource, moved_sources
 from everypoint.pipeline.plan.lists.selection import is_selection, select, with_clocks, with_ranges
 from everypoint.pipeline.plan.plan import Plan, expanded
-from everypoint.pipeline.plan.results import sources_of
 from everypoint.pipeline.plan.videos import SHOT, Videos
 
 CACHE = ".snakemake/everypoint"  # in the working directory: what plans remember
@@ -65,7 +65,7 @@ def make_plan(
 
 def _found_entries(config: Config, cache: Path | None, known: Collection[str] = ()) -> list[Entry]:
     results = Path(os.path.expanduser(config.results))
-    in_use = {*known, *sources_of(results), *config.per_video}
+    in_use = {*known, *read_sources(results), *config.per_video}
     videos, dataset = _sources(config)
     if config.dataset and videos and not dataset and config.dataset not in registry():
         entries = dataset_clips(videos, cache, results) or _annotated_folder(config, videos, cache, results)
@@ -102,7 +102,7 @@ def dataset_entries(config: Config, known: Collection[str] = ()) -> list[Entry]:
 
 def _listed_entries(config: Config, cache: Path | None) -> list[Entry]:
     """The clips of lists. Those with results keep their names in another folder; a renamed file is a new video."""
-    recorded = sources_of(Path(os.path.expanduser(config.results)))
+    recorded = read_sources(Path(os.path.expanduser(config.results)))
     known = {name: source.path for name, source in recorded.items()}
     clips = select(config, known)
     videos = Videos(with_ranges(config, clips), {clip.name: clip for clip in clips}, cache)

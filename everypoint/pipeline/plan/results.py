@@ -7,32 +7,20 @@ import contextlib
 import os
 from collections.abc import Sequence
 from pathlib import Path
-from typing import NamedTuple
 
-from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.locks import take
 from everypoint.base.artifacts.object_files import remove_objects
 from everypoint.base.artifacts.runs.heartbeat import beating
 from everypoint.base.artifacts.runs.run_options import save_run_options
-from everypoint.data.video.cache import recall
-from everypoint.data.video.sources.names import JOINED
+from everypoint.data.video.sources.recorded import SOURCES, RecordedSource, read_sources, write_sources
 from everypoint.errors import InputError, ResourceError, ends_with_a_sentence
 from everypoint.pipeline.dataset import layout
 from everypoint.pipeline.plan.plan import Plan
 
-SOURCES = "sources.json"  # which video each folder was made from: name -> :class:`Source`
 LOCK = ".everypoint.lock"
 HEADER = "# The configuration of the last `everypoint run`; the next one replaces this file.\n"
 MADE = ("report.html", "metrics.csv", "report")  # beside the videos' folders
 OTHER = "name another folder for the results"
-
-
-class Source(NamedTuple):
-    """A video that results were made from."""
-
-    path: str  # absolute
-    content: str  # a digest
-    place: str  # the path without symbolic links
 
 
 held_locks = contextlib.ExitStack()  # closing it releases them
@@ -72,12 +60,11 @@ def claim(plan: Plan) -> None:
     folder = Path(plan.results)
     check_results(folder, sharded=False)
     sources = _sources(plan)
-    known = sources_of(folder)
+    known = read_sources(folder)
     check_sources(folder, known, sources)
     for path in filter(os.path.exists, (folder / name for name in sources)):
         make_folder(path)  # else Snakemake would end before the first job
-    if known | sources != known:
-        atomic.write_json(folder / SOURCES, known | sources)
+    write_sources(folder, known | sources)
 
 
 @ends_with_a_sentence()
@@ -124,12 +111,7 @@ def check_ours(folder: Path, names: Sequence[str]) -> None:
             raise InputError(f"{path} would be overwritten", "everypoint did not make it", OTHER)
 
 
-def sources_of(folder: Path) -> dict[str, Source]:
-    """The videos that a folder of results was made from, by name."""
-    return recall(folder / SOURCES, dict[str, Source]) or {}
-
-
-def check_sources(folder: Path, known: dict[str, Source], sources: dict[str, Source]) -> None:
+def check_sources(folder: Path, known: dict[str, RecordedSource], sources: dict[str, RecordedSource]) -> None:
     """Raise :class:`InputError` if a video would replace the results of another one that still exists.
 
     A video that was moved or copied is the same one. So is another content at the old path: then its results are made
@@ -142,12 +124,9 @@ def check_sources(folder: Path, known: dict[str, Source], sources: dict[str, Sou
             raise InputError(f"{folder / name} is the result of {old.place}", why, f"{OTHER}, or rename one of the two")
 
 
-def _sources(plan: Plan) -> dict[str, Source]:
-    def source(name: str, files: Sequence[Path]) -> Source:
-        path, place = (JOINED.join(map(locate, files)) for locate in (os.path.abspath, os.path.realpath))
-        return Source(path, plan.videos.source_content(name), place)
-
-    return {name: source(name, entry.files) for name, entry in plan.videos.entries.items()}
+def _sources(plan: Plan) -> dict[str, RecordedSource]:
+    entries = plan.videos.entries.items()
+    return {name: RecordedSource.of(entry.files, plan.videos.source_content(name)) for name, entry in entries}
 
 
 def make_folder(folder: Path, cure: str = f"check its permissions, or {OTHER}") -> None:

@@ -20,12 +20,12 @@ from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
 from everypoint.base.artifacts.runs.result import Result
 from everypoint.base.artifacts.runs.store import is_intact
 from everypoint.data.video.sources.content import cached_sha256
+from everypoint.data.video.sources.recorded import SOURCES
 from everypoint.errors import ResourceError, ends_with_a_sentence
 from everypoint.pipeline.plan import changes
 from everypoint.pipeline.plan.make import CACHE
 from everypoint.pipeline.plan.migration import EARLIER, Migration
 from everypoint.pipeline.plan.plan import Plan
-from everypoint.pipeline.plan.results import SOURCES
 from everypoint.pipeline.plan.rule_names import RESTORE, has_rule, our_name
 from everypoint.pipeline.plan.rules import Output
 from everypoint.pipeline.stages.framework.keyed import KeyedResult

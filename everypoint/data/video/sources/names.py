@@ -27,15 +27,14 @@ from everypoint.base.host import system
 from everypoint.data.video.cache import recall, remember
 from everypoint.data.video.paths import IMAGE_SUFFIXES, VIDEO_SUFFIXES, shown, source_name
 from everypoint.data.video.sources.listing import UNLISTED, Listing
+from everypoint.data.video.sources.recorded import read_sources
 from everypoint.errors import ArtifactError
 
 NAME_LENGTH = 64
 CUT_LENGTH = NAME_LENGTH - 3  # of a name that may have been cut, which also drops the dashes at the cut
 MIN_START_LENGTH = 4  # of the part of a name before its label
 RESERVED = frozenset({"report.html", "metrics.csv", "report", "plugins.json"})  # also in the folder of results
-SOURCES = "sources.json"  # in the folder of results: name -> path, digest of the content, path without links
 SHOT = re.compile(r"^(?P<parent>.+)-shot(?P<number>\d{2,4})$")
-JOINED = "\0"  # between the paths of a recording in SOURCES, so that none of its files alone inherits its name
 CACHE = "names-{}.json"  # one for each folder of results
 _NO_PATH = Path()
 
@@ -142,10 +141,10 @@ def _as_before(sources: Sequence[Source], results: Path | None) -> Sequence[Sour
     """The sources; those in sub-folders with the name of their results as their stem, unless another one has it."""
     if results is None or not any("/" in item.relative for item in sources):
         return sources
-    if not (known := recall(results / SOURCES, dict[str, tuple[str, str, str]])):
+    if not (known := read_sources(results)):
         return sources
     taken = {slug(item.stem).casefold() for item in sources}
-    before = {place: name for name, (_, _, place) in known.items() if name.casefold() not in taken}
+    before = {source.place: name for name, source in known.items() if name.casefold() not in taken}
     return [
         item._replace(stem=before.get(os.path.realpath(item.path), item.stem))
         if "/" in item.relative and not item.key and item.listing.episode_start is None and item.stem not in known

@@ -19,6 +19,8 @@ from everypoint.base.artifacts.stored_tracks import Tracks, describe, save_track
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.base.host import worker
 from everypoint.base.track_arrays import TrackArrays, empty_tracks
+from everypoint.data.video.sources.content import content_of
+from everypoint.data.video.sources.recorded import RecordedSource, write_sources
 from everypoint.errors import EverypointError
 from everypoint.interfaces.viewer.opened import Opened
 from everypoint.interfaces.viewer.tracking import improving
@@ -152,5 +154,5 @@ def make_results(folder: Path, name: str, source: Path | None = None) -> Path:
     scores = {"modes": {"first": {"average_jaccard": 0.5}}}
     atomic.write_json(folder / name / "evaluate" / "quick" / "metrics.json", scores)
     if source is not None:
-        atomic.write_json(folder / "sources.json", {name: [str(source), "ab", str(source)]})
+        write_sources(folder, {name: RecordedSource.of([source], content_of([source]))})
     return folder
