@@ -33,8 +33,6 @@ Value = TypeVar("Value")
 NAMING = ("kind", "tracker")  # the options that choose a class
 Runtime = Annotated[Value, "runtime"]
 """The type of an option that never affects a result, so that changing it re-runs nothing: ``Runtime[int]``."""
-Added = Annotated[Value, "added"]
-"""The type of an option whose default is how things were before it existed, so that stored options stay the same."""
 Weights = Annotated[str, "weights"]
 """The type of an option that names an asset or a file with weights. The report lists them with their licence."""
 
@@ -93,7 +91,7 @@ class Options(BaseModel):
         return {
             name: value.depends() if isinstance(value, Options) else plain[name]
             for name, field, value in self._items()
-            if not _marked(field, "runtime") and not (_marked(field, "added") and value == field.default)
+            if not _marked(field, "runtime")
         }
 
     def settings(self, *, with_defaults: bool = False) -> dict[str, Any]:
@@ -157,12 +155,6 @@ def type_arguments(annotation: Any) -> list[Any]:
     for argument in get_args(annotation):
         found += [argument, *type_arguments(argument)]
     return found
-
-
-def added_options(base: type[Options]) -> set[str]:
-    """The names of the ``Added`` options of a class and of all its subclasses."""
-    own = {name for name, field in base.model_fields.items() if _marked(field, "added")}
-    return own.union(*map(added_options, base.__subclasses__()))
 
 
 def _marked(field: FieldInfo, mark: str) -> bool:

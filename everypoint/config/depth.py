@@ -6,7 +6,7 @@ from typing import ClassVar, Literal
 
 from pydantic import Field, PositiveFloat
 
-from everypoint.config.base import Added, Method, Weights, choice
+from everypoint.config.base import Method, Weights, choice
 from everypoint.config.cost import NOTES, TORCH_MB, Cost, Size
 
 PARALLAX_SIDE = 256  # cells along the longer side of a depth map from parallax
@@ -63,7 +63,7 @@ class DepthFiles(DepthMethod):
         0.001, description="Metres per step of integers with more than 8 bits. Floats are metres."
     )
     inverse: bool = Field(False, description="The values are inverse depth (disparity).")
-    bright: Added[Literal["near", "far"]] = Field(
+    bright: Literal["near", "far"] = Field(
         "near",
         description="What bright means in 8-bit maps, whose depth is relative. `inverse` does not apply to them.",
     )

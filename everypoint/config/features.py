@@ -7,7 +7,7 @@ from typing import ClassVar, Literal
 
 from pydantic import Field, PositiveInt
 
-from everypoint.config.base import Added, Method, Weights, choice
+from everypoint.config.base import Method, Weights, choice
 from everypoint.config.cost import NOTES, TORCH_MB, Cost, Size
 from everypoint.config.precision import PRECISION, Precision
 
@@ -51,13 +51,13 @@ class ResNet(FeatureMethod):
     implementation: ClassVar[str] = "everypoint.correspondences.features.resnet"
 
     weights: Weights = Field("resnet18", description="An asset's name or the path of a weight file.")
-    scale: Added[float] = Field(
+    scale: float = Field(
         1.0,
         ge=0.5,
         le=1,
         description="Frames are shrunk by this factor for the network, but not below the area of 640x360 pixels.",
     )
-    precision: Added[Precision] = Field("auto", description=PRECISION)
+    precision: Precision = Field("auto", description=PRECISION)
 
     def map_size(self, size: Size) -> tuple[int, int, int]:
         scale = self._scale_for(size)

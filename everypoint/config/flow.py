@@ -7,7 +7,7 @@ from typing import Annotated, Any, ClassVar, Literal
 
 from pydantic import BeforeValidator, Field, PositiveFloat, PositiveInt
 
-from everypoint.config.base import Added, Method, Runtime, Weights, choice
+from everypoint.config.base import Method, Runtime, Weights, choice
 from everypoint.config.cost import NOTES, PLAIN_MB, START, TORCH_MB, Cost, Size
 
 POWERS = (1, 2, 4, 8, 16, 32)
@@ -73,7 +73,7 @@ class Raft(FlowMethod):
     warm_start: bool = Field(
         False, description="Start each flow from the one to the previous target, outwards from the source frame."
     )
-    refine: Added[bool] = Field(
+    refine: bool = Field(
         False,
         description="Refine each flow by a patch search at full resolution on the CPU. Tracks then drift less.",
     )

@@ -8,7 +8,7 @@ from typing import Annotated, Any, ClassVar, Literal
 
 from pydantic import Field, PositiveFloat, PositiveInt
 
-from everypoint.config.base import Added, Options, Weights
+from everypoint.config.base import Options, Weights
 from everypoint.config.cost import Cost, Size
 from everypoint.config.features import Features, Vit
 from everypoint.config.trained.alltracker import AllTrackerOptions
@@ -182,9 +182,9 @@ class TrackFiles(MatchSource):
         description="[height, width] of the frames that the coordinates refer to; [1, 1] if they are normalised. "
         "Null: the file's frame_size, or else the original video's.",
     )
-    order: Added[Literal["auto", "tn", "nt"]] = Field("auto", description="tn: [T, N, 2]. nt: [N, T, 2].")
-    columns: Added[Literal["xy", "yx"]] = Field("xy", description="Whether positions are (x, y) or (y, x).")
-    check: Added[bool] = Field(True, description="Refuse tracks outside the frame, or that contradict the flow.")
+    order: Literal["auto", "tn", "nt"] = Field("auto", description="tn: [T, N, 2]. nt: [N, T, 2].")
+    columns: Literal["xy", "yx"] = Field("xy", description="Whether positions are (x, y) or (y, x).")
+    check: bool = Field(True, description="Refuse tracks outside the frame, or that contradict the flow.")
 
     @property
     def needs_device(self) -> bool:
@@ -198,7 +198,7 @@ class SparseOptions(Options):
     xfeat: XFeat | None = Field(None, description=XFeat.__doc__)
     cotracker: CotrackerMatches | None = Field(None, description=CotrackerMatches.__doc__)
     alltracker: AllTrackerMatches | None = Field(None, description=AllTrackerMatches.__doc__)
-    plugin: Added[PluginMatches | None] = Field(None, description=PluginMatches.__doc__)
+    plugin: PluginMatches | None = Field(None, description=PluginMatches.__doc__)
     tracks: TrackFiles | None = Field(None, description=TrackFiles.__doc__)
     per_pair: PositiveInt = Field(1024, description="At most this many matches per source and pair of frames.")
     appearance_threshold: float | None = Field(

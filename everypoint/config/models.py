@@ -7,7 +7,7 @@ from typing import Annotated, Any, ClassVar, Literal, NamedTuple
 
 from pydantic import ConfigDict, Field, PositiveFloat, PositiveInt, model_validator
 
-from everypoint.config.base import Added, Method, Options, Runtime, choice
+from everypoint.config.base import Method, Options, Runtime, choice
 from everypoint.config.cost import NOTES, Size
 
 Weight = Annotated[float, Field(ge=0)]
@@ -117,8 +117,8 @@ class NvpOptions(Options):
     hidden: PositiveInt = Field(256, description="Width of a coupling's network.")
     layers: PositiveInt = Field(3, description="Hidden layers of a coupling's network.")
     frequencies: PositiveInt = Field(4, description="Frequencies of the encoding of the two kept coordinates.")
-    encoding: Added[str | None] = Field(None, description="A plug-in that replaces this encoding. Null: none.")
-    network: Added[str | None] = Field(None, description="A plug-in that builds each coupling's network. Null: none.")
+    encoding: str | None = Field(None, description="A plug-in that replaces this encoding. Null: none.")
+    network: str | None = Field(None, description="A plug-in that builds each coupling's network. Null: none.")
     affine: Literal["none", "small", "large"] = Field(
         "small",
         description="2-D affine map before the couplings. small: 2 layers, as in the paper; large: 8, as in its code.",
@@ -144,12 +144,12 @@ class FieldOptions(Options):
         "none",
         description="Encoding of canonical points: none, the point and 10 frequencies (63 numbers), or a plug-in.",
     )
-    damp_waves: Added[bool] = Field(
+    damp_waves: bool = Field(
         False, description="Divide each wave of the encoding by its frequency. Steep waves make training unstable."
     )
     samples: Annotated[int, Field(ge=2)] = Field(32, description="Samples per ray.")
-    use_max_loc: Added[bool] = Field(True, description="Tracks follow the heaviest sample. False: the sum of all.")
-    occlusion_th: Added[Annotated[float, Field(gt=0, lt=1)]] = Field(
+    use_max_loc: bool = Field(True, description="Tracks follow the heaviest sample. False: the sum of all.")
+    occlusion_th: Annotated[float, Field(gt=0, lt=1)] = Field(
         0.99, description="More opacity than this in front of a point occludes it."
     )
 
@@ -167,7 +167,7 @@ class RayDraws(Options):
     hard_share: Annotated[float, Field(ge=0, le=1)] = Field(
         0.5, description="Share of matches drawn in proportion to their error."
     )
-    mining: Added[Literal["accumulated", "error-maps"] | None] = Field(
+    mining: Literal["accumulated", "error-maps"] | None = Field(
         None,
         description="Which error that is. accumulated: a running mean per match; error-maps: the latest error towards "
         "the next frame, as in OmniMotion's code. Null: accumulated, but no hard mining with long tracks.",
@@ -312,15 +312,15 @@ class Cadex(_OnPlanes):
     uses_prior: ClassVar[bool] = True
 
     motion_nearer: Annotated[float, Field(ge=0, lt=1)] = Pixels.model_fields["motion_nearer"]
-    median_depth: Added[PositiveFloat | None] = Field(
+    median_depth: PositiveFloat | None = Field(
         None, description="Scale the prior to this median, instead of by `prior_scale`. Depth losses are in its unit."
     )
-    prior_scale: Added[PositiveFloat | None] = Field(
+    prior_scale: PositiveFloat | None = Field(
         None,
         description="Factor on the prior, in whose unit the depth losses are. Null (published): ZoeDepth's range "
         "ends at 10, so K and NK are divided by 8; other priors keep their unit.",
     )
-    time_grids: Added[Literal["published", "frames"]] = Field(
+    time_grids: Literal["published", "frames"] = Field(
         "published", description="The finest time grid has 13 nodes per 20 frames as published, or one per frame."
     )
     sampler: CadexDraws = CadexDraws()

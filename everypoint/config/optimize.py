@@ -6,14 +6,14 @@ from typing import Annotated, Any, Literal
 
 from pydantic import AfterValidator, Field, PositiveFloat, PositiveInt
 
-from everypoint.config.base import Added, Options, Runtime, as_numbers
+from everypoint.config.base import Options, Runtime, as_numbers
 
 
 class OptimizeOptions(Options):
     """The training of the motion model of one video."""
 
     steps: PositiveInt = Field(2000, description="Number of optimiser steps, including those before a resume.")
-    per_frames: Added[PositiveInt | None] = Field(
+    per_frames: PositiveInt | None = Field(
         None,
         description="With long tracks: videos of more frames than this get proportionally more steps (lattice: larger "
         "batches). Null: all get the same.",
@@ -36,29 +36,29 @@ class OptimizeOptions(Options):
         description="field, pixels, and all with long tracks: largest norm of each group's gradient; "
         "0 (published): unlimited.",
     )
-    extra_losses: Added[dict[str, Annotated[float, Field(ge=0, allow_inf_nan=False)]]] = Field(
+    extra_losses: dict[str, Annotated[float, Field(ge=0, allow_inf_nan=False)]] = Field(
         {}, description="Plug-ins that add a loss, with their weights: {rigid: 0.5}. 0 disables one."
     )
-    match_weights: Added[str | None] = Field(
+    match_weights: str | None = Field(
         None, description="A plug-in in proportion to whose weights matches are drawn. Null: the model's own sampler."
     )
-    plugin_options: Added[dict[str, dict[str, Annotated[Any, AfterValidator(as_numbers)]]]] = Field(
+    plugin_options: dict[str, dict[str, Annotated[Any, AfterValidator(as_numbers)]]] = Field(
         {}, description="Keyword arguments of these losses and of that rule, by its name: {rigid: {radius: 8}}."
     )
-    loss_learning_rate: Added[PositiveFloat] = Field(1e-2, description="Learning rate of the losses' own parameters.")
+    loss_learning_rate: PositiveFloat = Field(1e-2, description="Learning rate of the losses' own parameters.")
     array_folder: Runtime[str | None] = Field(
         None, description="The folder of the files VIDEO.NAME.npy that plug-ins declare. Null: beside each video."
     )
-    compensate_camera: Added[bool] = Field(
+    compensate_camera: bool = Field(
         True, description="With long tracks: remove the motion of the camera and of each depth before training."
     )
-    depth_from_tracks: Added[bool] = Field(
+    depth_from_tracks: bool = Field(
         True, description="With long tracks and no prior: their motion gives the first depth. False: it is constant."
     )
     early_stop: PositiveInt | None = Field(
         None, description="Stop after this many rows of the log without a lower held-out error; null: never."
     )
-    on_collapse: Added[Literal["restore", "warn"]] = Field(
+    on_collapse: Literal["restore", "warn"] = Field(
         "restore",
         description="If the held-out error has collapsed at the end. restore: save the last good state as the model; "
         "warn: save the final state. Both report the collapse.",

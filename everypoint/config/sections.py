@@ -7,7 +7,7 @@ from typing import Annotated, Any, Literal, Self
 
 from pydantic import Field, PositiveFloat, PositiveInt, model_validator
 
-from everypoint.config.base import Added, Distinct, Options, Seconds
+from everypoint.config.base import Distinct, Options, Seconds
 from everypoint.errors import ConfigError
 
 STORED_MB = 500.0  # of frames at working size, above which a video is read in windows
@@ -19,11 +19,11 @@ class FramesOptions(Options):
     start: Annotated[int, Field(ge=0)] = Field(0, description="First frame to use; the video starts with frame 0.")
     max_frames: PositiveInt | None = Field(None, description="Use at most this many frames. null: all.")
     stride: PositiveInt = Field(1, description="Use every n-th frame.")
-    start_time: Added[Seconds | None] = Field(
+    start_time: Seconds | None = Field(
         None, description="Begin at this second, or at a time such as 1:30; `start` then counts from there."
     )
-    end_time: Added[Seconds | None] = Field(None, description="End before this second. null: at the end.")
-    clock: Added[Literal["auto", "exif", "names", "day-month", "month-day", "year-month", "wrap", "none"]] = Field(
+    end_time: Seconds | None = Field(None, description="End before this second. null: at the end.")
+    clock: Literal["auto", "exif", "names", "day-month", "month-day", "year-month", "wrap", "none"] = Field(
         "auto", description="What gives photos their order and times, and joined files their gaps (docs/clips.md)."
     )
     max_side: PositiveInt | None = Field(
@@ -54,16 +54,16 @@ class QueryOptions(Options):
     mask: Literal["auto", "ignore"] = Field(
         "auto", description="auto: if the video has a mask or objects, only points inside them; ignore: all points."
     )
-    refill: Added[bool] = Field(False, description="Start new points wherever a part of a frame has no visible one.")
-    max_points: Added[PositiveInt] = Field(5000, description="Number of points at which the grid stops to refill.")
-    random: Added[Annotated[int, Field(ge=0, le=10**6)]] = Field(
+    refill: bool = Field(False, description="Start new points wherever a part of a frame has no visible one.")
+    max_points: PositiveInt = Field(5000, description="Number of points at which the grid stops to refill.")
+    random: Annotated[int, Field(ge=0, le=10**6)] = Field(
         0, description="Track this many random points in random frames, instead of the grid."
     )
-    moving: Added[Annotated[float, Field(ge=0, le=1)]] = Field(
+    moving: Annotated[float, Field(ge=0, le=1)] = Field(
         0.0, description="Share of the random points that are drawn from what moves. The others lie anywhere."
     )
-    every: Added[PositiveInt | None] = Field(None, description="Start a new grid every n frames. null: only one.")
-    horizon: Added[Annotated[int, Field(ge=2, le=128)] | None] = Field(
+    every: PositiveInt | None = Field(None, description="Start a new grid every n frames. null: only one.")
+    horizon: Annotated[int, Field(ge=2, le=128)] | None = Field(
         None,
         description="Follow each point forwards through this many frames, including its own, and store only these. "
         "Needs shards. null: through all frames.",
@@ -100,7 +100,7 @@ class EvaluateOptions(Options):
         description="Queries of TAP-Vid. first: where a point is first visible; strided: every few frames.",
     )
     query_stride: PositiveInt = Field(5, description="Frames between strided queries.")
-    protocol: Added[Literal["auto", "tapvid"]] = Field(
+    protocol: Literal["auto", "tapvid"] = Field(
         "auto",
         description="auto: a data set's own queries and metrics, unless the two options above are changed. "
         "tapvid: always those of TAP-Vid.",
@@ -120,7 +120,7 @@ class PaintOptions(Options):
     )
     shading: bool = Field(True, description="Paint takes the shadows and highlights that fall on its surface.")
     methods: Distinct[str] | None = Field(None, description="Those of `methods` that propagate. Null: all that can.")
-    mask_method: Added[Literal["motion", "sam2", "auto"]] = Field(
+    mask_method: Literal["motion", "sam2", "auto"] = Field(
         "auto",
         description="What carries a mask. motion: the preset; sam2: SAM 2, which is more accurate; "
         "auto: SAM 2 if it is available and the mask has up to 10 objects.",

@@ -7,7 +7,7 @@ from typing import Annotated, Any
 
 from pydantic import Field, NonNegativeInt, PositiveInt, ValidationError, ValidatorFunctionWrapHandler, WrapValidator
 
-from everypoint.config.base import Added, Options
+from everypoint.config.base import Options
 from everypoint.config.paths import with_variables
 from everypoint.config.reading.addresses import refuse_address
 
@@ -22,7 +22,7 @@ class ClipRow(Options):
     start: NonNegativeInt | None = Field(None, description="First frame, counted from 0. null: frames.start.")
     end: PositiveInt | None = Field(None, description="The frame after the last one. null: to the end of the video.")
     queries: str | None = Field(None, description="File with the points to track. null: the one beside the video.")
-    join: Added[str | None] = Field(None, description="Rows with the same value are the files of one recording.")
+    join: str | None = Field(None, description="Rows with the same value are the files of one recording.")
 
 
 def _explained(value: Any, validate: ValidatorFunctionWrapHandler) -> Any:

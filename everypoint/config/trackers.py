@@ -8,7 +8,7 @@ from typing import Any, ClassVar, Literal
 
 from pydantic import Field, PositiveFloat, model_validator
 
-from everypoint.config.base import Added, Options, Runtime
+from everypoint.config.base import Options, Runtime
 from everypoint.config.cost import LIVE_POINTS_PER_PASS, PLAIN_MB, START, TORCH_MB, Cost, Size
 from everypoint.config.cotracker_cost import tracking_cost
 from everypoint.config.depth import Depth, DepthFiles, DepthMethod
@@ -172,19 +172,19 @@ class WalkPreset(FlowPreset):
     tracker: Literal["walk"] = "walk"
     implementation: ClassVar[str] = "everypoint.trackers.quick.step_tracker"
 
-    features: Added[Features | None] = Field(
+    features: Features | None = Field(
         None,
         description="Appearance features, which check tracks and find lost points. Null: none, and no download.",
     )
-    semantic: Added[SemanticOptions | None] = Field(
+    semantic: SemanticOptions | None = Field(
         None, description="Search lost points with DINOv2. Needs `features`. Null: do not."
     )
-    semantic_everywhere: Added[bool] = Field(
+    semantic_everywhere: bool = Field(
         False,
         description="False: search with DINOv2 only in frames of at least 84,000 pixels, and only in videos that are "
         "short enough to be tracked at once.",
     )
-    appearance: Added[AppearanceOptions | None] = Field(
+    appearance: AppearanceOptions | None = Field(
         AppearanceOptions(),
         description="Learn the appearance of corrected points once one of them is labelled in three frames. Needs "
         "`resnet` as `features`. Null: only track between the labels.",
@@ -192,12 +192,12 @@ class WalkPreset(FlowPreset):
     alltracker: AllTrackerOptions | None = Field(
         None, description="AllTracker, whose tracks are further candidates of the selection. Null: none."
     )
-    focus: Added[bool] = Field(
+    focus: bool = Field(
         False,
         description="Track only the region in which the frames change if that is small, and in long videos skip the "
         "steps in which template alignment alone is certain. Needs a cheap flow such as `dis`.",
     )
-    every_frame: Added[bool] = Field(
+    every_frame: bool = Field(
         False, description="With `focus`: run all steps on every frame, instead of on key frames chosen by motion."
     )
 
@@ -262,13 +262,13 @@ class ModelPreset(Preset):
     flow: Flow | None = Field(Raft(), description="Optical flow. Null: matches come from `sparse` alone.")
     features: Features | None = Field(RaftEncoder(), description="Appearance features. Null: none.")
     depth: Depth | None = Field(None, description="A depth prior. Null: none.")
-    long_tracks: Added[LongTrackOptions | None] = Field(
+    long_tracks: LongTrackOptions | None = Field(
         None,
         description="Learn from long tracks, starting from their camera and depth. Null: from `matches`, as published. "
         "With them, `sparse.mutual` and `sparse.xfeat` have no effect.",
     )
     # On by default, so that finished models keep their keys. The version of the stage long_tracks tells them apart.
-    semantic: Added[SemanticOptions | None] = Field(
+    semantic: SemanticOptions | None = Field(
         SemanticOptions(),
         description="With `long_tracks` and `features`: DINOv2 mends the long tracks, and with `refine` it also places "
         "lost points. Null: it does neither.",
@@ -277,7 +277,7 @@ class ModelPreset(Preset):
     sparse: SparseOptions = SparseOptions()
     model: MotionModel = Field(Cadex(), description="The motion model of each video.")
     optimize: OptimizeOptions = OptimizeOptions()
-    windows: Added[WindowOptions] = WindowOptions()
+    windows: WindowOptions = WindowOptions()
     refine: bool = Field(
         False,
         description="With `long_tracks`: refine the model's tracks by these and by template alignment. "

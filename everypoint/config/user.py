@@ -115,12 +115,6 @@ class Config(Options):
         variants = keys.get("variants") if isinstance(keys, Mapping) else None
         return {"methods": list(map(str, variants)), **keys} if variants and isinstance(variants, Mapping) else keys
 
-    @model_validator(mode="before")
-    @classmethod
-    def _ignores_former_switch(cls, keys: Any) -> Any:
-        """Every configuration that an earlier ``everypoint config write`` has stored contains this key."""
-        return {key: keys[key] for key in keys if key != "recompute_outdated"} if isinstance(keys, Mapping) else keys
-
     def seed_of(self, name: str, parent: str) -> int:
         """The seed of a video, or of a shot of the video ``parent``."""
         own = (self.per_video[key].seed for key in (name, parent) if key in self.per_video)

@@ -1,4 +1,4 @@
-"""Runs in the results of earlier releases: what is right is adopted, and no model is destroyed."""
+"""Runs in the results of earlier releases: results with a key are kept, and no model is destroyed."""
 
 import os
 import shutil
@@ -34,7 +34,7 @@ def models_of(work):
 
 
 def test_the_last_release_fits_no_model_again(tmp_path):
-    work = upgraded("de50e70a", tmp_path)
+    work = upgraded("9cfc8d1f", tmp_path)
     models, files = models_of(work), snapshot(work.results)
     assert not expensive(work.finished("-n"))
     assert snapshot(work.results) == files
@@ -45,8 +45,8 @@ def test_the_last_release_fits_no_model_again(tmp_path):
 
 
 @pytest.mark.parametrize("change", [{"seed": 1}, {"frames": {"max_frames": 4}}], ids=str)
-def test_its_models_are_not_adopted_for_other_options_but_come_back(tmp_path, change):
-    work = upgraded("de50e70a", tmp_path)
+def test_its_models_are_not_used_for_other_options_but_come_back(tmp_path, change):
+    work = upgraded("9cfc8d1f", tmp_path)
     models, config = models_of(work), work.config
     work.configure(**deep_merge(config, change))
     assert work.finished("-n").rules.count("optimize") == len(models)
@@ -56,8 +56,9 @@ def test_its_models_are_not_adopted_for_other_options_but_come_back(tmp_path, ch
     assert models_of(work) == models
 
 
-def test_the_models_of_an_older_release_are_kept_in_the_store(tmp_path):
-    work = upgraded("d4aa83e", tmp_path)
+@pytest.mark.parametrize("release", ["d4aa83e", "de50e70a"])
+def test_the_models_of_an_older_release_are_kept_in_the_store(tmp_path, release):
+    work = upgraded(release, tmp_path)
     models = models_of(work)
     assert "an earlier release has made them" in work.finished("-n").output
     work.finished("--until", "frames")

@@ -6,7 +6,7 @@ from typing import Annotated, Literal, Self
 
 from pydantic import Field, FiniteFloat, PositiveInt, model_validator
 
-from everypoint.config.base import Added, Options
+from everypoint.config.base import Options
 from everypoint.errors import ConfigError
 
 Positive = Annotated[FiniteFloat, Field(gt=0)]
@@ -56,7 +56,7 @@ class Lens(Options):
     focal: tuple[Positive, Positive] = Field(description="fx and fy in pixels.")
     centre: Pixel = Field(description="cx and cy; as in OpenCV, the first pixel's centre is (0, 0).")
     distortion: tuple[FiniteFloat, ...] = Field(max_length=14, description="k1, k2, p1, p2, k3 and so on.")
-    size: Added[tuple[PositiveInt, PositiveInt] | None] = Field(
+    size: tuple[PositiveInt, PositiveInt] | None = Field(
         None, description="[height, width] of its frames. It is needed only if the centre is far from their middle."
     )
 

@@ -6,7 +6,7 @@ from typing import Annotated, Literal
 
 from pydantic import Field, PositiveInt
 
-from everypoint.config.base import Added, Options, Weights
+from everypoint.config.base import Options, Weights
 from everypoint.config.cost import TORCH_MB, Cost, Size
 from everypoint.config.precision import PRECISION, Precision
 
@@ -23,7 +23,7 @@ class Segmentation(Options):
     max_gap: PositiveInt = Field(8, description="Most frames from one key frame to the next. 1: segment every frame.")
     precision: Precision = Field("auto", description=PRECISION)
     cutouts: bool = Field(True, description="Also write a soft matte per object, and an RGBA cut-out of all.")
-    videos: Added[tuple[Literal["prores", "webm"], ...]] = Field(
+    videos: tuple[Literal["prores", "webm"], ...] = Field(
         (), description="Also write the cut-out as videos with alpha: ProRes 4444 for editors, WebM for browsers."
     )
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pydantic import Field, PositiveFloat, PositiveInt
 
-from everypoint.config.base import Added, Options
+from everypoint.config.base import Options
 from everypoint.config.features import ResNet
 from everypoint.config.models import Weight
 
@@ -27,17 +27,17 @@ class LongTrackOptions(Options):
     """Thousands of points, followed along the flows. Whole tracks of the trackers and files in `sparse` join them."""
 
     per_frame: PositiveInt = Field(250, description="Tracks that start per frame.")
-    features: Added[ResNet | None] = Field(
+    features: ResNet | None = Field(
         None,
         description="Features that guide the tracks and rate their visibility, so that the preset's `features` serve "
         "only the filter. Null: those do both.",
     )
-    every_frame: Added[bool] = Field(
+    every_frame: bool = Field(
         False,
         description="Chain the flows through every frame. False: if a cheap flow gives all tracks, they pass only "
         "through key frames, which are chosen by motion.",
     )
-    selected: Added[int] = Field(
+    selected: int = Field(
         0,
         ge=0,
         description=f"The selection mends at most this many tracks per {SPAN_FRAMES} frames, which seem to have left a "

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pydantic import Field
 
-from everypoint.config.base import Added, Options, Weights
+from everypoint.config.base import Options, Weights
 from everypoint.config.cost import Size
 from everypoint.config.precision import PRECISION, Precision
 from everypoint.errors import AssetError
@@ -28,7 +28,7 @@ class SemanticOptions(Options):
     )
     every: int = Field(3, ge=1, le=8, description="Frames from one key frame to the next.")
     cells: int = Field(700, ge=16, le=10_000, description="Patches per key frame. They are smallest on what moves.")
-    precision: Added[Precision] = Field("auto", description=PRECISION)
+    precision: Precision = Field("auto", description=PRECISION)
 
     def for_frames(self, size: tuple[int, int]) -> SemanticOptions:
         """The options of ``quick`` for frames of ``size`` (H, W). Small ones get fewer cells.

@@ -8,7 +8,6 @@ input that is newer than its outputs. If the store has the result, a rule ``rest
 from __future__ import annotations
 
 import contextlib
-import dataclasses
 import functools
 import os
 from collections.abc import Collection, Iterable, Sequence
@@ -16,7 +15,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from everypoint.base.artifacts.folder import fingerprint_of
-from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
+from everypoint.base.artifacts.runs.key import EARLIER, KEY_FILE, Key, load_key
 from everypoint.base.artifacts.runs.result import Result
 from everypoint.base.artifacts.runs.store import is_intact
 from everypoint.data.video.sources.content import cached_sha256
@@ -24,7 +23,6 @@ from everypoint.data.video.sources.recorded import SOURCES
 from everypoint.errors import ResourceError, ends_with_a_sentence
 from everypoint.pipeline.plan import changes
 from everypoint.pipeline.plan.make import CACHE
-from everypoint.pipeline.plan.migration import EARLIER, Migration
 from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.plan.rule_names import RESTORE, has_rule, our_name
 from everypoint.pipeline.plan.rules import Output
@@ -83,7 +81,6 @@ class State:
 
     def __init__(self, plan: Plan, workflow: Any, forced: Collection[str] = (), *, deletes: bool = False) -> None:
         self.plan, self._workflow, self._forced_by_driver, self._deletes = plan, workflow, forced, deletes
-        self._migration = Migration(plan)
         self._verdicts: dict[tuple[str, str], Verdict] = {}
         self._store_has_stage = functools.cache(lambda stage: plan.store.folder(stage).is_dir())
         self._is_registered = False
@@ -226,7 +223,7 @@ class State:
         """Compare a result's key file with the wanted key. Results without a key may be adopted on the way."""
         plan, stage = self.plan, output.step.stage
         present = list(filter(os.path.exists, output.paths))
-        may_be_stored = output.is_stored and (self._store_has_stage(stage.name) or self._migration.knows(output))
+        may_be_stored = output.is_stored and self._store_has_stage(stage.name)
         if not (present or may_be_stored):  # so a dry run reads no new video
             return Verdict()
         wanted, found = plan.keyed(output), load_key(output.key_file)
@@ -239,7 +236,7 @@ class State:
             return Verdict(found, bool(present))
         is_valid = is_whole and wanted.is_wanted(found)
         is_current = is_valid and len(present) == len(output.paths)
-        is_stored = output.is_stored and (plan.store.has(stage.name, wanted.key.digest) or self._adopt_other(output))
+        is_stored = output.is_stored and plan.store.has(stage.name, wanted.key.digest)
         return Verdict(found, bool(present), is_valid, is_current, is_stored, is_known and not is_whole)
 
     def _is_whole(self, wanted: KeyedResult, found: Any, present: list[str]) -> bool:
@@ -262,8 +259,7 @@ class State:
             key = found
         elif os.path.exists(output.paths[0]) and not (is_unfinished and wanted.relabel):
             key = wanted.with_files(Key(""))
-            name = self._migration.name_of(output) if found is None else ""
-            key = key._replace(digest=name or EARLIER + fingerprint_of(key.files)[:20])
+            key = key._replace(digest=EARLIER + fingerprint_of(key.files)[:20])
         else:
             return
         try:
@@ -276,8 +272,8 @@ class State:
                 self._register()
 
     def _adopt(self, output: Output, wanted: KeyedResult) -> Key | None:
-        """Give its key to a result that an earlier release, or another stage, has made in the same way."""
-        if not (_has_all_frames(wanted) or self._migration.source_of(output) == wanted.folder):
+        """Give its key to a result that another stage has made in the same way."""
+        if not _has_all_frames(wanted):
             return None
         if not self.request.writes:
             return wanted.key._replace(files=dict.fromkeys(wanted.outputs or [KEY_FILE], ""))
@@ -285,15 +281,6 @@ class State:
         with contextlib.suppress(ResourceError):  # read-only results are adopted again by each run
             key.save(wanted.key_file)
         return key
-
-    def _adopt_other(self, output: Output) -> bool:
-        """Store a result that an earlier release has made under another name; returns whether there is one."""
-        if (source := self._migration.source_of(output)) is None:
-            return False
-        if self.request.writes:
-            wanted = dataclasses.replace(self.plan.keyed(output), folder=source)
-            wanted.add_to(self.plan.store, wanted.with_files(wanted.key))
-        return True
 
     def prepare(self, outputs: Iterable[Output]) -> None:
         """Before the jobs of these results start: read their files, and tell the store which keys the run wants."""

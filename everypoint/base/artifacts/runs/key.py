@@ -17,6 +17,7 @@ from everypoint.base.artifacts.read_errors import is_transient, retried
 
 KEY_FILE = ".key.json"
 UNFINISHED = "unfinished-"  # precedes the key in the name of a folder of checkpoints
+EARLIER = "earlier-"  # begins the name under which the store keeps a result without a key
 DIGITS = 20
 
 

@@ -87,12 +87,7 @@ def content_of(paths: Sequence[Path], cache_folder: Path | None = None) -> str:
     """
     files = [file for path in paths for file in _files(path)]
     name = "\0".join(map(os.path.abspath, paths))
-    return _cache(cache_folder).digest(name, files, lambda: _content(files, _hash))
-
-
-def content_by(paths: Sequence[Path], hash_of: Callable[[Path], str]) -> str:
-    """The same with another hash of each file, and without a cache."""
-    return _content([file for path in paths for file in _files(path)], hash_of)[0]
+    return _cache(cache_folder).digest(name, files, lambda: _content(files))
 
 
 def cached_sha256(path: Path, cache_folder: Path | None) -> str:
@@ -101,13 +96,13 @@ def cached_sha256(path: Path, cache_folder: Path | None) -> str:
     return _cache(cache_folder).digest(name, _files(path), lambda: (digest := _hash(path), bool(digest)))
 
 
-def _content(files: Sequence[_File], hash_of: Callable[[Path], str]) -> tuple[str, bool]:
+def _content(files: Sequence[_File]) -> tuple[str, bool]:
     paths = [file.path for file in files]
     if len(paths) > 1:
         with ThreadPoolExecutor(max_workers=AT_ONCE) as pool:
-            hashes = list(pool.map(hash_of, paths))
+            hashes = list(pool.map(_hash, paths))
     else:
-        hashes = list(map(hash_of, paths))
+        hashes = list(map(_hash, paths))
     parts = [(file.name, file.status.st_size, value) for file, value in zip(files, hashes, strict=True)]
     return _digest(repr(parts))[:16], all(hashes)
 

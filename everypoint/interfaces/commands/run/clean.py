@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 from everypoint.base.artifacts.atomic import disk_error
 from everypoint.base.artifacts.runs import run_options
-from everypoint.base.artifacts.runs.key import DIGITS, KEY_FILE, UNFINISHED, load_key
+from everypoint.base.artifacts.runs.key import DIGITS, EARLIER, KEY_FILE, UNFINISHED, load_key
 from everypoint.base.artifacts.runs.set_aside import FOLDER, remove
 from everypoint.base.artifacts.runs.store import REPLACED, USERS, Store
 from everypoint.base.artifacts.scratch import remove_abandoned
@@ -21,7 +21,6 @@ from everypoint.data.video.cache import recall
 from everypoint.errors import InputError, ResourceError, shown, some
 from everypoint.pipeline.dataset.assignment import Assignment
 from everypoint.pipeline.dataset.layout import is_dataset
-from everypoint.pipeline.plan.migration import EARLIER
 from everypoint.pipeline.plan.plan import STORED
 from everypoint.pipeline.plan.resources.estimate import amount
 from everypoint.pipeline.plan.results import SOURCES, check_free
