@@ -198,6 +198,8 @@ table:
   name: null
   # The method that the others are compared with. null: the first.
   baseline: null
+  # What tables and figures call each method: {no-colour: w/o colour loss}. CSV files keep the key.
+  display_names: {}
   # Figures of papers, with source and protocol. They are shown only if the run has that protocol.
   published: []
 

@@ -1,4 +1,4 @@
-"""The options of an experiment: variants of presets, and the table that compares them."""
+"""The options of an experiment: variants of presets, and the table and the figures that compare them."""
 
 from __future__ import annotations
 
@@ -7,6 +7,10 @@ from typing import Annotated, Any, Literal
 from pydantic import ConfigDict, Field, PositiveInt
 
 from everypoint.config.base import Options
+
+COLUMN_INCHES = 3.3  # of a paper with two columns
+STRIP_FRAMES = 3
+PICTURED_VIDEOS = 3
 
 Seed = Annotated[int, Field(ge=0, le=2**63 - 1)]
 Score = Annotated[float, Field(ge=0, le=100)] | None
@@ -46,6 +50,24 @@ class TableOptions(Options):
         description="The folder in `report/experiments` for the table and figures. Null: a new one per experiment.",
     )
     baseline: str | None = Field(None, description="The method that the others are compared with. null: the first.")
+    display_names: dict[str, Annotated[str, Field(min_length=1, max_length=100)]] = Field(
+        {},
+        description="What tables and figures call each method: {no-colour: w/o colour loss}. CSV files keep the key.",
+    )
     published: tuple[PublishedScores, ...] = Field(
         (), description="Figures of papers, with source and protocol. They are shown only if the run has that protocol."
+    )
+
+
+class FigureOptions(Options):
+    """The figures of an experiment."""
+
+    videos: tuple[str, ...] | None = Field(
+        None, description="The videos whose trails, pseudo-depth and canonical space are drawn. null: the first three."
+    )
+    frames: Annotated[int, Field(ge=2, le=12)] = Field(
+        STRIP_FRAMES, description="Frames per row of these pictures, evenly spaced from the first to the last."
+    )
+    width: Annotated[float, Field(ge=2.5, le=20)] = Field(
+        COLUMN_INCHES, description="Width of each figure in inches. Use 6.9 to span both columns of a paper."
     )

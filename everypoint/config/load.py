@@ -24,6 +24,11 @@ def parse_config(value: Mapping[str, Any], source: str = "the configuration") ->
     methods = [run.method for run in variants.runs_of(config, source).values()]
     if config.table.baseline not in (None, *methods):
         raise ConfigError(f"{source}: table.baseline is {config.table.baseline!r}", cure="add it to methods too")
+    for method in config.table.display_names:
+        if method not in (named := [*presets.preset_names(), *config.variants]):
+            raise ConfigError(
+                f"{source}: table.display_names has the unknown method {method!r}, {nearest(method, named)}"
+            )
     known = ["all", *presets.preset_names(), *config.variants]
     for name in config.overrides:
         if name not in known:

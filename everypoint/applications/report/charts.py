@@ -29,6 +29,7 @@ class Series:
     x: Sequence[float]
     y: Sequence[float | None]
     slot: int = 0  # number of the colour; a preset has the same one in all charts
+    spread: Sequence[float] = ()  # the standard deviation of each value over seeds, if there are several
 
 
 def line_chart(

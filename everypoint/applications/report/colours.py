@@ -7,6 +7,13 @@ import numpy as np
 from everypoint.base.artifacts.stored_tracks import Tracks
 from everypoint.geometry import farthest_points
 
+# From far to near. These are the stops of ColorBrewer's Spectral, none of which is dark: most of a frame is far.
+_SPECTRAL = "3288bd 66c2a5 abdda4 e6f598 fee08b fdae61 f46d43 d53e4f"
+_STOPS = np.frombuffer(bytes.fromhex(_SPECTRAL), np.uint8).reshape(-1, 3)
+PSEUDO_DEPTH_RAMP = np.column_stack(
+    [np.interp(np.arange(256), np.linspace(0, 255, len(_STOPS)), channel) for channel in _STOPS.T]
+).astype(np.uint8)
+
 
 def track_colours(tracks: Tracks) -> np.ndarray:
     """Colours uint8 [N, 3] RGB of tracks: the one that a person has chosen, or that of the query."""
@@ -82,6 +89,19 @@ def choose_points(queries: np.ndarray, max_points: int) -> np.ndarray:
     xy = np.nan_to_num(queries[:, 1:].astype(np.float32))
     middle = int(np.argmin(((xy - np.median(xy, axis=0)) ** 2).sum(axis=1)))
     return np.sort(farthest_points(xy, max_points, middle))
+
+
+def dimmed(picture: np.ndarray, brightness: float = 1.0) -> np.ndarray:
+    """Make an image uint8 [H, W, 3] darker and paler, so that trails stand out."""
+    import cv2
+
+    grey = cv2.cvtColor(cv2.cvtColor(picture, cv2.COLOR_RGB2GRAY), cv2.COLOR_GRAY2RGB)
+    return cv2.addWeighted(picture, 0.3 * brightness, grey, 0.22 * brightness, 0)
+
+
+def pseudo_depth_colours(nearness: np.ndarray) -> np.ndarray:
+    """RGB uint8 [h, w, 3] of a model's pseudo-depth uint8 [h, w]: near (255) is red, far is blue."""
+    return PSEUDO_DEPTH_RAMP[nearness]
 
 
 def depth_colours(nearness: np.ndarray) -> np.ndarray:

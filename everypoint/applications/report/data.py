@@ -63,6 +63,7 @@ class PresetReport:
         exports: folders with the tracks in other formats.
         measures: path of ``measures.csv``.
         depth: path of ``pseudo_depth.npy``.
+        surfaces: path of ``surfaces.npz``.
         snapshots: paths of the pictures of the pseudo-depth during training, by step.
         propagated: path of the video with the user's mask or paint.
         seconds: elapsed time of all its jobs between the frames and the tracks, shared ones too.
@@ -82,6 +83,7 @@ class PresetReport:
     propagated: Path | None = None
     seconds: float = 0.0
     snapshots: Mapping[int, Path] = field(default_factory=dict)
+    surfaces: Path | None = None
 
     @property
     def scores(self) -> Mapping[str, Mapping[str, Any]]:
@@ -102,6 +104,7 @@ class VideoReport:
     frames: Path | Entry | None = None
     objects: Path | None = None  # the video with their masks
     geometry: Path | None = None  # geometry.npz
+    annotations: Path | None = None  # annotations.npz, if it has ground truth
 
     def scores(self, preset: str, mode: str) -> Mapping[str, Any]:
         """The scores of a preset in a query mode; empty if it was not measured."""

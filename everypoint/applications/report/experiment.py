@@ -9,9 +9,10 @@ from typing import NamedTuple
 import numpy as np
 
 from everypoint.applications.report.data import VideoReport, finite, modes_of
+from everypoint.applications.report.figures.catalogue import FigureName
 from everypoint.applications.report.scores import MAIN, OF_JOINTS
 from everypoint.base.artifacts.runs.fit_log import collapse, fits_of
-from everypoint.config.experiment import PublishedScores
+from everypoint.config.experiment import COLUMN_INCHES, STRIP_FRAMES, PublishedScores
 from everypoint.config.sections import EvaluateOptions
 from everypoint.errors import some
 from everypoint.evaluate import joints
@@ -22,13 +23,22 @@ CONFIDENCE = 0.95
 
 
 class Experiment(NamedTuple):
-    """What the configuration asks of the table, as plain values."""
+    """What the configuration asks of the table and the figures, as plain values."""
 
     runs: Mapping[str, Sequence[str]]  # by method, one per seed
     baseline: str
     dataset: str = ""  # its name, if all videos are whole ones of it
     published: Sequence[Mapping[str, object]] = ()
     name: str = ""  # of its folder; empty for one that is derived from what it compares
+    display_names: Mapping[str, str] = {}  # by method
+    figures: Sequence[Sequence[str]] = ()  # the fields of each FigureName
+    width_inches: float = COLUMN_INCHES
+    strip_frames: int = STRIP_FRAMES
+
+    @property
+    def figure_names(self) -> list[FigureName]:
+        """The figures that are drawn."""
+        return [FigureName(*fields) for fields in self.figures]
 
 
 class Score(NamedTuple):
@@ -62,6 +72,11 @@ class Comparison:
     videos: Sequence[VideoReport]
     rows: list[Row] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
+    display_names: Mapping[str, str] = field(default_factory=dict)
+
+    def shown(self, method: str) -> str:
+        """The name under which readers see a method."""
+        return self.display_names.get(method, method)
 
     @property
     def leading(self) -> int:
@@ -100,7 +115,7 @@ def _comparison(videos: Sequence[VideoReport], experiment: Experiment, mode: str
     planned = [run for runs in experiment.runs.values() for run in runs]
     finished = [run for run in planned if any(_has_result(video, run, mode) for video in videos)]
     common = [video for video in videos if finished and all(_has_result(video, run, mode) for run in finished)]
-    table = Comparison(mode, experiment.baseline, common)
+    table = Comparison(mode, experiment.baseline, common, display_names=experiment.display_names)
     if missing := [run for run in planned if run not in finished]:
         table.notes.append(f"No result: {some(missing, 5)}.")
     names = {video.name for video in common}

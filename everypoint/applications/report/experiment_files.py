@@ -6,25 +6,29 @@ import re
 from collections.abc import Sequence
 from pathlib import Path
 
-from everypoint.applications.report.data import VideoReport
+from everypoint.applications.report.data import VideoReport, modes_of
 from everypoint.applications.report.experiment import Comparison, Experiment
 from everypoint.applications.report.experiment_tables import FILES
+from everypoint.applications.report.figures.catalogue import chart_names, files_of
 from everypoint.applications.report.table import metrics_csv, tracks_meta
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import fingerprint_of
 
 FOLDER = "report/experiments"
 MAX_NAME_LENGTH = 40  # of the methods' names in that of a folder
+TABLES = *(Path(name).name for name in FILES), "metrics.csv"
+
+
+def file_names(experiment: Experiment) -> list[str]:
+    """The paths of all files of an experiment, within its folder."""
+    return [*TABLES, *files_of(experiment.figure_names)]
 
 
 def write_experiment(
     results: Path, videos: Sequence[VideoReport], experiment: Experiment, tables: Sequence[Comparison]
-) -> list[str]:
-    """Write the latest table into ``report/``, and all files into the experiment's folder.
-
-    Returns the paths of the latter within ``results``.
-    """
-    from everypoint.applications.report.figures import write_figures  # matplotlib is slow to import
+) -> Path:
+    """Write the latest table into ``report/``, and all files into the experiment's folder, which is returned."""
+    from everypoint.applications.report.figures.writing import write_figures  # matplotlib is slow to import
 
     folder = f"{FOLDER}/{experiment.name or default_name(videos, experiment)}"
     texts = {name: text_of(tables) for name, text_of in FILES.items()}
@@ -33,8 +37,17 @@ def write_experiment(
     }
     for name, text in (texts | {f"{folder}/{name}": text for name, text in own.items()}).items():
         atomic.write_bytes(results / name, text.encode("utf-8", "replace"))
-    figures = write_figures(results / folder, tables, experiment.runs)
-    return [f"{folder}/{name}" for name in (*own, *figures)]
+    write_figures(results / folder, videos, tables, experiment)
+    return results / folder
+
+
+def with_figures(experiment: Experiment, videos: Sequence[VideoReport]) -> Experiment:
+    """An experiment that names no figures gets the charts for which its results have data."""
+    results = [result for video in videos for result in video.results.values()]
+    rows = [row for result in results for row in result.train_rows]
+    scored, filters = any("average_jaccard" in row for row in rows), any(result.filter_stats for result in results)
+    names = chart_names(modes_of(videos), fits=bool(rows), scores_fits=scored, filters=filters)
+    return experiment._replace(figures=experiment.figures or names)
 
 
 def default_name(videos: Sequence[VideoReport], experiment: Experiment) -> str:

@@ -49,17 +49,18 @@ def text_table(table: Comparison) -> TextTable:
     """The cells of a comparison, without empty columns."""
     sources = list(dict.fromkeys(row.source for row in table.rows if row.source))
     head = ["Method", *HEADINGS, f"Δ{METRICS[table.leading].label}", "Seeds", "Training", "Total"]
-    rows = [_cells(row, sources, table.leading) for row in table.rows]
+    rows = [_cells(table, row, sources) for row in table.rows]
     filled = [k for k in range(len(head)) if any(row[k] != NONE for row in rows)]
     cited = [f"({k}) As published in {source}." for k, source in enumerate(sources, 1)]
     caption = " ".join([*_explanations(table), *cited, *table.notes])
     return TextTable([head[k] for k in filled], [[row[k] for k in filled] for row in rows], caption)
 
 
-def _cells(row: Row, sources: Sequence[str], leading: int) -> list[str]:
-    name = f"{row.name} ({sources.index(row.source) + 1})" if row.source else row.name
+def _cells(table: Comparison, row: Row, sources: Sequence[str]) -> list[str]:
+    name = f"{row.name} ({sources.index(row.source) + 1})" if row.source else table.shown(row.name)
     times = [time_text(seconds) if seconds else NONE for seconds in (row.training_seconds, row.total_seconds)]
-    return [name, *map(_mean, METRICS, row.scores), _difference(row.scores[leading]), str(row.seeds or NONE), *times]
+    difference = _difference(row.scores[table.leading])
+    return [name, *map(_mean, METRICS, row.scores), difference, str(row.seeds or NONE), *times]
 
 
 def _mean(metric: Metric, score: Score) -> str:
@@ -82,7 +83,8 @@ def _explanations(table: Comparison) -> list[str]:
         sentences.append("± is the standard deviation over seeds.")
     if any(score.difference is not None for score in scores):
         interval = f", with its {100 * CONFIDENCE:.0f} % confidence interval over videos" * (count > 1)
-        sentences.append(f"Δ{METRICS[table.leading].label} is the paired difference from {table.baseline}{interval}.")
+        baseline = table.shown(table.baseline)
+        sentences.append(f"Δ{METRICS[table.leading].label} is the paired difference from {baseline}{interval}.")
     return [*sentences, "Times are elapsed times per video; the total includes shared stages."]
 
 
@@ -90,7 +92,8 @@ def score_lines(tables: Sequence[Comparison]) -> list[str]:
     """The main scores as aligned text for a terminal; none without ground truth."""
     lines = []
     for table in (table for table in tables if table.mode and table.videos):
-        head, rows, _ = text_table(replace(table, rows=[row for row in table.rows if not row.source]))
+        measured = [row for row in table.rows if not row.source]
+        head, rows, _ = text_table(replace(table, rows=measured, display_names={}))
         shown = [k for k, heading in enumerate(head) if heading.endswith("↑")]
         title = f"{table.mode}, {len(table.videos)} video{'s' * (len(table.videos) != 1)}"
         cells = [[title, *(head[k].removesuffix(" ↑").replace("δ", "delta") for k in shown)]]

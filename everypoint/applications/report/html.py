@@ -21,9 +21,10 @@ from markupsafe import Markup
 from everypoint.applications.report import plots, tables
 from everypoint.applications.report.data import PresetReport, VideoReport, modes_of, presets_of, summed
 from everypoint.applications.report.experiment import Comparison, Experiment, compare
-from everypoint.applications.report.experiment_files import write_experiment
+from everypoint.applications.report.experiment_files import TABLES, with_figures, write_experiment
 from everypoint.applications.report.experiment_tables import FILES as TABLE_FILES
 from everypoint.applications.report.experiment_tables import score_lines, text_table
+from everypoint.applications.report.figures.catalogue import FORMATS, OF_VIDEOS
 from everypoint.applications.report.player import Player, plan_players
 from everypoint.applications.report.published import dataset_tables
 from everypoint.applications.report.scene import GEOMETRY_FILES
@@ -72,15 +73,19 @@ def write_report(
         lstrip_blocks=True,
     )
     environment.filters.update(time=tables.time_text, memory=tables.memory)
+    experiment = experiment and with_figures(experiment, videos)
     results, runs = Path(out_html).parent, experiment.runs if experiment else {of: [of] for of in presets_of(videos)}
     comparisons = compare(videos, experiment) if experiment else []
     context = page_context(Path(out_html), videos, options, software, runs, comparisons)
     for name in TABLE_FILES:  # those of an earlier experiment stay in its own folder
         (results / name).unlink(missing_ok=True)
-    files = write_experiment(results, videos, experiment, comparisons) if experiment else []
-    context["experiment_files"] = {Path(name).name: relative_link(results / name, Path(out_html)) for name in files}
+    figures = []
+    if experiment:
+        folder = write_experiment(results, videos, experiment, comparisons)
+        context |= _experiment_files(folder, experiment, Path(out_html))
+        figures = [f"{folder.relative_to(results).as_posix()}/{name.stem}.pdf" for name in experiment.figure_names]
     lines = score_lines(comparisons or compare(videos, Experiment(runs, "")))
-    atomic.write_json(results / SCORES_FILE, {"lines": lines, "figures": [of for of in files if of.endswith(".pdf")]})
+    atomic.write_json(results / SCORES_FILE, {"lines": lines, "figures": figures})
     template = environment.get_template("report.html.j2")
 
     def write(file: Any) -> None:
@@ -125,12 +130,12 @@ def page_context(
         "slots": slots,
         "means": tables.score_rows(means, metrics_of(means)),
         "datasets": dataset_tables(means),
-        "by_time": plots.accuracy_by_time(means, slots),
+        "by_time": "" if comparisons else plots.accuracy_by_time(means, slots),  # an experiment has it as a figure
         "mean_notes": tables.mean_notes(means),
         "choices": tables.choices(means),
         "mean_cells": tables.mean_cells(presets, means),
         "stage_sums": summed(stage for video in videos for stage in video.stages),
-        "filters": plots.filter_charts(videos, runs, slots),
+        "filters": "" if comparisons else plots.filter_charts(videos, runs, slots),
         "videos": [
             _video(k, video, players.get(video.name), page, means)
             | {"cells": tables.video_cells(averaged[k], presets, means), "charts": _charts(video, runs, slots)}
@@ -141,8 +146,18 @@ def page_context(
         "software": software,
         "descriptions": {method: software["presets"].get(runs[method][0], "") for method in presets},
         "comparisons": list(map(text_table, comparisons)),
-        "curves": Markup("").join(plots.held_out_by_method(video, runs, slots) for video in videos if comparisons),
     }
+
+
+def _experiment_files(folder: Path, experiment: Experiment, page: Path) -> dict[str, Any]:
+    """The links to an experiment's tables, and its figures as they are in their files: charts, and pictures."""
+    figures: dict[str, list[dict[str, Any]]] = {"charts": [], "pictures": []}
+    for name in experiment.figure_names:
+        links = {suffix: relative_link(folder / f"{name.stem}.{suffix}", page) for suffix in FORMATS}
+        image = base64.b64encode((folder / f"{name.stem}.svg").read_bytes()).decode()
+        group = figures["pictures" if name.kind in OF_VIDEOS else "charts"]
+        group.append({"caption": name.caption, "links": links, "image": image})
+    return {"experiment_tables": {name: relative_link(folder / name, page) for name in TABLES}, "figures": figures}
 
 
 def _first_runs(video: VideoReport, groups: Sequence[Sequence[str]]) -> VideoReport:
@@ -223,7 +238,7 @@ def _charts(video: VideoReport, runs: plots.Runs, slots: Mapping[str, int]) -> M
             figures += plots.over_time(metrics, mode, slots) + plots.delta_by_threshold(metrics, mode, slots)
     figures += plots.filter_charts([video], runs, slots)
     training = {preset: result.train_rows for preset, result in video.results.items()}
-    figures += plots.scores_by_step(training, slots)
+    figures += plots.scores_by_step(video, runs)
     figures += Markup("").join(plots.depth_by_step(preset, of.snapshots) for preset, of in video.results.items())
     return figures + plots.loss_curve(training, slots)
 

@@ -17,7 +17,7 @@ import numpy as np
 from everypoint import geometry
 from everypoint.applications.measure.units import shown_size
 from everypoint.applications.report.camera import Background
-from everypoint.applications.report.colours import choose_points, track_colours
+from everypoint.applications.report.colours import choose_points, dimmed, track_colours
 from everypoint.applications.report.stamps import RIM, draw_discs, draw_rings
 from everypoint.base.artifacts.atomic import release
 from everypoint.base.artifacts.stored_tracks import DOUBTFUL, Tracks
@@ -105,17 +105,11 @@ def overlay_frames(
         picture = scene.resized(frame)
         if background:
             background.see(t, picture)
-        picture = _dim(picture) if trails else picture
+        picture = dimmed(picture) if trails else picture
         if length:
             scene.extend(canvas, t, camera)
             picture = canvas.over(picture, camera[t])
         yield scene.label(scene.points(picture, t, scale=0.6 if trails else 1.0), t)
-
-
-def _dim(picture: np.ndarray) -> np.ndarray:
-    """Make an image darker and paler, so that trails stand out."""
-    grey = cv2.cvtColor(cv2.cvtColor(picture, cv2.COLOR_RGB2GRAY), cv2.COLOR_GRAY2RGB)
-    return cv2.addWeighted(picture, 0.3, grey, 0.22, 0)
 
 
 class _TrailCanvas:

@@ -19,7 +19,7 @@ from markupsafe import Markup
 from PIL import Image
 
 from everypoint.applications.measure.units import shown_size
-from everypoint.applications.report.colours import choose_points, depth_colours, track_colours
+from everypoint.applications.report.colours import choose_points, pseudo_depth_colours, track_colours
 from everypoint.applications.report.data import VideoReport
 from everypoint.applications.report.scene import DepthPictures, Scene, scene_of
 from everypoint.base.artifacts.atomic import load_npy
@@ -119,11 +119,12 @@ class Player:
             layers["depth"] = [_text(_jpeg(pictures[t], first)) for t in range(0, len(self.frames), self.step)]
         value = {
             "fps": as_played(first).fps / self.step,
+            "numbers": first.source_frames[:: self.step].tolist(),
             "images": images,
             "layers": layers,
             "tracks": {preset: track_data(_every(tracks, self.step)) for preset, tracks in self.tracks.items()},
             "depths": {
-                preset: [_text(_jpeg(depth_colours(one), first)) for one in depths[:: self.step]]
+                preset: [_text(_jpeg(pseudo_depth_colours(one), first)) for one in depths[:: self.step]]
                 for preset, depths in self.depths.items()
             },
         }
@@ -137,7 +138,7 @@ def plan_players(videos: Sequence[VideoReport], most: float) -> dict[str, Player
     """
     players, room = {}, TOTAL_MB
     for video in videos:
-        if room <= 0 or (frames := _frames(video)) is None:
+        if room <= 0 or (frames := frames_of(video)) is None:
             continue
         tracks = {preset: found for preset, found in _read(video, "tracks", _tracks) if len(found.xy) == len(frames)}
         if not tracks:
@@ -149,7 +150,7 @@ def plan_players(videos: Sequence[VideoReport], most: float) -> dict[str, Player
             depths, room = {}, room - scene.megabytes
         middle = [
             *[next(iter(_stepped(frames, 1, len(frames) // 2)))] * (1 + len(layers) + bool(scene)),
-            *(depth_colours(of[len(frames) // 2]) for of in depths.values()),
+            *(pseudo_depth_colours(of[len(frames) // 2]) for of in depths.values()),
         ]
         megabytes = (
             len(frames) * sum(len(_text(_jpeg(picture, next(iter(tracks.values()))))) for picture in middle) / 1e6
@@ -183,7 +184,7 @@ def _over(path: Path, frame: np.ndarray) -> np.ndarray:
     return np.array(picture.convert("RGB"))
 
 
-def _frames(video: VideoReport) -> np.ndarray | None:
+def frames_of(video: VideoReport) -> np.ndarray | None:
     """The frames of a video, stored or from its source; None if there are none."""
     if isinstance(video.frames, Path):
         return load_npy(video.frames, mmap=True)

@@ -14,11 +14,11 @@ from markupsafe import Markup
 from everypoint.applications.report.charts import Series, bar_chart, line_chart
 from everypoint.applications.report.data import VideoReport
 from everypoint.applications.report.scores import Means
+from everypoint.applications.report.seed_curves import Runs, convergence
 from everypoint.base.artifacts.runs.fit_log import EXTRA_LOSS
 from everypoint.evaluate.tapvid import THRESHOLDS
 
 Slots = Mapping[str, int]  # preset -> colour
-Runs = Mapping[str, Sequence[str]]  # method -> one run per seed
 CHECKS = {"Cycle check": "cycle_rejected", "Appearance check": "appearance_vetoed"}  # and their keys in filter.json
 APART = 6  # colour of moving points, with that of still ones after it; few reports have so many presets
 MOST_PICTURES = 8  # of the pseudo-depth during one fit
@@ -123,14 +123,9 @@ def loss_curve(training: Mapping[str, Sequence[Mapping[str, Any]]], slots: Slots
     return figures
 
 
-def scores_by_step(training: Mapping[str, Sequence[Mapping[str, Any]]], slots: Slots) -> Markup:
-    """AJ during training, with one line per preset; empty unless ``optimize.score_every`` has recorded some."""
-    series = []
-    for preset, rows in training.items():
-        scored = [row for row in rows if "average_jaccard" in row]
-        values = percent([row["average_jaccard"] for row in scored])
-        series.append(Series(preset, [row["step"] for row in scored], values, slots[preset]))
-    return line_chart("AJ of the model during training (strided)", series, "step", "AJ, %", y_range=(0, 100))
+def scores_by_step(video: VideoReport, runs: Runs) -> Markup:
+    """AJ during training, with one line per method; empty unless ``optimize.score_every`` has recorded some."""
+    return line_chart("AJ of the model during training (strided)", convergence([video], runs), "step", "AJ, %")
 
 
 def depth_by_step(preset: str, pictures: Mapping[int, Path]) -> Markup:
@@ -144,27 +139,6 @@ def depth_by_step(preset: str, pictures: Mapping[int, Path]) -> Markup:
     items = Markup("").join(item.format(data, step, f"{step:,}") for step, data in encoded.items())
     caption = f"Pseudo-depth of {preset} in the middle frame, by step; near is red"
     return Markup('<figure class="chart strip"><figcaption>{}</figcaption><ol>{}</ol></figure>').format(caption, items)
-
-
-def held_out_by_method(video: VideoReport, runs: Runs, slots: Slots) -> Markup:
-    """The chart of :func:`held_out_errors`."""
-    series, points = held_out_errors(video, runs, slots)
-    return line_chart(video.name, series, "step", f"median of {points} points, px", log_y=True)
-
-
-def held_out_errors(video: VideoReport, runs: Runs, slots: Slots) -> tuple[list[Series], str]:
-    """The held-out errors on one video, as each method's mean over its runs, and which points they cover."""
-    logs = {run: result.train_rows for run, result in video.results.items()}
-    moving = all("error_moving" in row for rows in logs.values() for row in rows if "error" in row)
-    key, points = ("error_moving", "moving") if moving else ("error", "all")
-    series = []
-    for method, own in runs.items():
-        errors: dict[int, list[float]] = {}
-        for row in (row for run in own for row in logs.get(run, ()) if row.get(key) is not None):
-            errors.setdefault(row["step"], []).append(row[key])
-        steps = sorted(errors)
-        series.append(Series(method, steps, [fmean(errors[step]) for step in steps], slots[method]))
-    return series, points
 
 
 def _by_step(

@@ -64,6 +64,7 @@ def test_results_record_their_variants(tmp_path):
         ("variants: {a: {start_from: cadex, model: {blocks: 2}}}", "they differ in model.blocks"),
         ("variants: {a: {start_from: cadex-fast, preset: cadex}}", "only one of them learns from long tracks"),
         ("table: {baseline: live}", "table.baseline is 'live'"),
+        ("table: {display_names: {quik: Ours}}", "display_names has the unknown method 'quik'"),
         ("seeds: [1, 1]", "1 is listed twice"),
         ("seeds: [0, 1], per_video: {clip: {seed: 1}}", "one fit would count twice"),
     ],

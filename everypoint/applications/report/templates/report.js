@@ -76,9 +76,10 @@ if (find) {
 }
 
 // Players: frames and tracks on a canvas. Hover or tap a track to follow it alone.
+const FIGURE_SPACE = "\u2007"; // as wide as a digit, so that the slider keeps its length
 const play = (root) => {
-  const { fps, images, tracks, depths, layers } = JSON.parse(root.querySelector("script").textContent);
-  const [canvas, slider, button] = ["canvas", "input", ".transport button"].map((selector) => root.querySelector(selector));
+  const { fps, numbers, images, tracks, depths, layers } = JSON.parse(root.querySelector("script").textContent);
+  const [canvas, slider, button, counter] = ["canvas", "input", ".transport button", ".transport output"].map((selector) => root.querySelector(selector));
   const presets = Object.fromEntries(Object.entries(tracks).map(([preset, data]) => [preset, readTracks(data)]));
   const [height, width] = Object.values(presets)[0].size;
   const tallest = root.closest(".leading") ? 48 : 72; // so that upright videos fit the screen
@@ -91,11 +92,17 @@ const play = (root) => {
 
   const draw = () => {
     const [t, dots, alone, scale] = [Number(slider.value), devicePixelRatio, hovered ?? kept, canvas.clientWidth / width];
+    counter.textContent = `frame ${String(numbers[t]).padStart(String(numbers.at(-1)).length, FIGURE_SPACE)}`;
+    slider.setAttribute("aria-valuetext", `frame ${numbers[t]}`);
     for (const panel of panels) {
       const [picture, now] = [framesIn(panel).at(t), presets[panel.dataset.preset]];
       const context = Object.assign(panel.firstChild, { width: width * scale * dots, height: height * scale * dots }).getContext("2d");
       context.scale(dots, dots);
       if (picture) context.drawImage(picture, 0, 0, width * scale, height * scale);
+      if (panel.matches(".depth") && frames.at(t)) { // the frame shows through, so that one sees what is near
+        Object.assign(context, { globalCompositeOperation: "luminosity", globalAlpha: 0.45 });
+        context.drawImage(frames.at(t), 0, 0, width * scale, height * scale);
+      }
       if (!now) continue;
       const without = new Set(alone === null ? [] : now.ids.filter((id) => id !== alone));
       drawTracks(context, now, t, { scale, x: 0, y: 0 }, { without, radius: alone === null ? Math.min(3, width * scale / 200) : 6, trail: alone === null ? 8 : now.frames });

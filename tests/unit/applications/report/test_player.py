@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import base64
 import io
+import re
+from dataclasses import replace
 
 import numpy as np
 import pytest
@@ -15,6 +17,7 @@ from everypoint.applications.report.html import write_report
 from everypoint.applications.report.player import track_data
 from everypoint.applications.report.software import software_used
 from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.stored_tracks import load_tracks, save_tracks
 from everypoint.config.sections import ReportOptions
 from tests.browser import browser
 from tests.unit.applications.report.made import meta, metrics, player_files, tracks_of
@@ -99,12 +102,32 @@ def test_a_page_with_scores_opens_playing_all_presets_beside_the_depth_and_the_p
         expect(page.locator(".tabs [aria-pressed=true]")).to_have_text("model")
         for canvas in page.locator(".player canvas").all():
             expect(canvas).to_be_in_viewport(ratio=1)
-        red = "document.querySelector('.depth canvas').getContext('2d').getImageData(9, 9, 1, 1).data[0]"
-        page.wait_for_function(f"() => {red} > 240")
-        page.wait_for_function(f"() => {red.replace('.depth', '[data-layer=paint]').replace('[0]', '[2]')} > 240")
+        colour = "document.querySelector('{} canvas').getContext('2d').getImageData(9, 9, 1, 1).data".format
+        page.wait_for_function(f"() => {colour('.depth')}[0] > {colour('.depth')}[2] + 60")  # near is red
+        page.wait_for_function(f"() => {colour('[data-layer=paint]')}[2] > 240")
         expect(page.locator("[data-preset] output")).to_have_text(["quick", "model"])
         expect(page.locator(".transport button")).to_have_attribute("aria-label", "Pause")
         expect(page.locator(".tiles")).to_contain_text("rendered scene")
+
+
+@pytest.mark.slow
+def test_the_player_names_the_sources_frame_and_shows_it_through_a_flat_depth(tmp_path):
+    frames, tracks = player_files(tmp_path)
+    save_tracks(tracks, replace(load_tracks(tracks), meta={"start": 95, "stride": 2}))
+    atomic.save_npy(frames, np.broadcast_to(np.uint8([20, 235]).repeat(32)[:, None], (6, 48, 64, 3)))
+    atomic.save_npy(tmp_path / "depth.npy", np.zeros((6, 12, 16), np.uint8))
+    model = PresetReport(tracks=tracks, depth=tmp_path / "depth.npy")
+    video = VideoReport("clip", meta(), {"model": model}, frames=frames)
+    write_report(tmp_path / "report.html", tmp_path / "metrics.csv", [video], ReportOptions(), software_used({}))
+    with browser() as chromium:
+        page = chromium.new_page()
+        page.goto((tmp_path / "report.html").as_uri())
+        expect(page.locator(".transport output")).to_have_text(re.compile(r"frame\s+99$"))
+        page.get_by_label("Frame", exact=True).fill("5")
+        expect(page.locator(".transport output")).to_have_text("frame 105")
+        canvas = "document.querySelector('.depth canvas')"
+        blue = f"{canvas}.getContext('2d').getImageData({{}} * {canvas}.width, 9, 1, 1).data[2]".format
+        page.wait_for_function(f"() => {blue(0.25)} > 100 && {blue(0.75)} > {blue(0.25)} + 50")
 
 
 @pytest.mark.slow

@@ -1,0 +1,139 @@
+"""Figures with one curve per method. A band around a curve is the standard deviation over seeds."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+import numpy as np
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+
+from everypoint.applications.report import plots, seed_curves
+from everypoint.applications.report.charts import Series
+from everypoint.applications.report.data import VideoReport
+from everypoint.applications.report.experiment import Comparison
+from everypoint.applications.report.figures.style import LETTERS_PER_INCH, NoData, Style, scale_axis, shortened
+
+MAX_VIDEOS = 9  # whose held-out errors are drawn
+MAX_MARKERS = 8  # per curve
+BAND_OPACITY = 0.18
+
+
+def by_threshold(table: Comparison, style: Style) -> Figure:
+    """The share of points within each threshold."""
+    series = seed_curves.by_threshold(table.videos, style.experiment.runs, table.mode)
+    return _with_differences(series, style, "threshold (px)", "points within it (%)")
+
+
+def by_time(table: Comparison, style: Style) -> Figure:
+    """Position accuracy against the distance from the query."""
+    series = seed_curves.by_time(table.videos, style.experiment.runs, table.mode)
+    return _with_differences(series, style, "frames from the query, up to", "δ avg (%)")
+
+
+def convergence(videos: Sequence[VideoReport], style: Style, *, in_seconds: bool) -> Figure:
+    """AJ during training."""
+    series = seed_curves.convergence(videos, style.experiment.runs, in_seconds=in_seconds)
+    if not series:
+        raise NoData("No fit was scored during its training. Set optimize.score_every before a model is fitted.")
+    figure = _figure(style, 1.9, series)
+    axes = figure.subplots()
+    _draw(axes, series, style)
+    ends = [line.x[-1] for line in series]
+    scale_axis(axes, "x", ends)  # logarithmic only if a short training would vanish beside a long one
+    axes.set(xlabel="training time per video (seconds)" if in_seconds else "training steps", ylabel="AJ (%), strided")
+    return figure
+
+
+def training(videos: Sequence[VideoReport], style: Style) -> Figure:
+    """The held-out error of the first videos, with one panel each."""
+    errors = {video.name: seed_curves.held_out_errors(video, style.experiment.runs) for video in videos[:MAX_VIDEOS]}
+    points = {name: points for name, (series, points) in errors.items() if series}
+    if not points:
+        raise NoData("No model has finished its training.")
+    shared = set(points.values())
+    titles = {name: name if len(shared) == 1 else f"{name} ({own})" for name, own in points.items()}
+    label = f"error of {shared.pop()} points (px)" if len(shared) == 1 else "held-out error (px)"
+    figure, panels = _panels({titles[name]: errors[name][0] for name in points}, style, "training steps", label)
+    for axes, series in panels:
+        scale_axis(axes, "x", [line.x[-1] for line in series], ticks=3)
+        scale_axis(axes, "y", [y for line in series for y in line.y if y is not None], ticks=4)
+    return figure
+
+
+def rejected(videos: Sequence[VideoReport], style: Style) -> Figure:
+    """What each check of the filter has rejected."""
+    checks = plots.rejected_by_gap(videos, style.experiment.runs, style.slots)
+    if not any(checks.values()):
+        raise NoData("No filter has recorded what it rejected.")
+    figure, panels = _panels(checks, style, "gap (frames)", "rejected (%)")
+    for axes, _ in panels:
+        _powers_of_two(axes)
+    return figure
+
+
+def _with_differences(series: Sequence[Series], style: Style, x_label: str, y_label: str) -> Figure:
+    """The curves, and below them their differences from the baseline, which may be too small to see above."""
+    if not series:
+        raise NoData("No video has a score of every method.")
+    baseline = next((line for line in series if line.name == style.experiment.baseline), None)
+    others = [line for line in series if line is not baseline]
+    if baseline is None or not others:
+        figure = _figure(style, 1.9, series)
+        upper = lower = figure.subplots()
+    else:
+        figure = _figure(style, 2.6, series)
+        upper, lower = figure.subplots(2, sharex=True, height_ratios=(3, 2))
+        _draw(lower, [_difference(line, baseline) for line in series], style)
+        lower.set_ylabel("Δ to baseline")
+        figure.align_ylabels()
+    _draw(upper, series, style)
+    _powers_of_two(lower)
+    upper.set_ylabel(y_label)
+    lower.set_xlabel(x_label)
+    return figure
+
+
+def _difference(line: Series, baseline: Series) -> Series:
+    below = np.interp(line.x, baseline.x, np.array(baseline.y, float), left=np.nan, right=np.nan)
+    return replace(line, y=(np.array(line.y, float) - below).tolist())
+
+
+def _panels(
+    panels: Mapping[str, Sequence[Series]], style: Style, x_label: str, y_label: str
+) -> tuple[Figure, list[tuple[Axes, Sequence[Series]]]]:
+    """A figure with the curves of each title in a panel of their own, and these panels."""
+    columns = min(len(panels), 2 if len(panels) <= 4 else 3)
+    rows = math.ceil(len(panels) / columns)
+    figure = _figure(style, max(1.9, 0.25 + rows), [line for series in panels.values() for line in series])
+    drawn = []
+    for number, (title, series) in enumerate(panels.items(), 1):
+        letters = int(0.8 * LETTERS_PER_INCH * style.width / columns)
+        axes = figure.add_subplot(rows, columns, number, title=shortened(title, letters))
+        _draw(axes, series, style, markers=MAX_MARKERS // columns)
+        drawn.append((axes, series))
+    figure.supxlabel(x_label, fontsize="medium")
+    figure.supylabel(y_label, fontsize="medium")
+    return figure, drawn
+
+
+def _figure(style: Style, height: float, series: Sequence[Series]) -> Figure:
+    methods = sorted({line.name for line in series}, key=style.slots.__getitem__)
+    return style.figure(height, {method: style.line(method) for method in methods})
+
+
+def _draw(axes: Axes, series: Sequence[Series], style: Style, markers: int = MAX_MARKERS) -> None:
+    for line in series:
+        arguments, y = style.line(line.name), np.array(line.y, float)
+        axes.plot(line.x, y, markevery=math.ceil(len(y) / markers), **arguments)
+        if line.spread:
+            low, high = y - line.spread, y + line.spread
+            axes.fill_between(line.x, low, high, color=arguments["color"], alpha=BAND_OPACITY, linewidth=0)
+    axes.margins(0.05, 0.08)
+
+
+def _powers_of_two(axes: Axes) -> None:
+    axes.set_xscale("log", base=2)
+    axes.xaxis.set_major_formatter("{x:g}")

@@ -1,0 +1,92 @@
+"""Draw each figure of an experiment, and write its files."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import textwrap
+import warnings
+from collections.abc import Sequence
+from pathlib import Path
+
+import matplotlib
+from matplotlib.figure import Figure
+
+from everypoint.applications.report.data import VideoReport
+from everypoint.applications.report.experiment import Comparison, Experiment
+from everypoint.applications.report.figures import curves, pictures, scores
+from everypoint.applications.report.figures.catalogue import FORMATS, OF_VIDEOS, FigureName, chart_names, files_of
+from everypoint.applications.report.figures.style import LETTERS_PER_INCH, RC, NoData, Style, printable
+from everypoint.base.artifacts import atomic
+from everypoint.data.video.datasets.registry import READERS
+from everypoint.errors import EverypointError
+from everypoint.evaluate import joints
+
+WITHOUT_DATE = {"pdf": {"CreationDate": None}, "svg": {"Date": None}}  # so that equal results give equal bytes
+OF_TABLE = {
+    "scores": scores.by_method,
+    "runtime": scores.against_runtime,
+    "videos": scores.by_video,
+    "thresholds": curves.by_threshold,
+    "time": curves.by_time,
+}
+OF_VIDEO = {
+    "trails": pictures.annotated_trails,
+    "grid": pictures.grid_trails,
+    "depth": pictures.pseudo_depth,
+    "canonical": pictures.canonical_space,
+}
+
+
+def write_figures(
+    folder: Path, videos: Sequence[VideoReport], tables: Sequence[Comparison], experiment: Experiment
+) -> None:
+    """Write each figure of the experiment in both formats. One without data shows why it has none.
+
+    Figures that only an earlier experiment in this folder had are deleted. The user's own files stay.
+    """
+    style = Style(experiment)
+    with matplotlib.rc_context(matplotlib.rcParamsDefault | RC), warnings.catch_warnings():
+        warnings.filterwarnings("ignore", "Glyph .* missing from")  # a name may be in any script
+        for name in experiment.figure_names:
+            try:
+                figure = draw(name, videos, tables, style)
+            except (NoData, EverypointError) as why:  # a damaged file must not prevent the report
+                figure = _notice(str(why), style)
+            for suffix in FORMATS:
+                save = functools.partial(figure.savefig, format=suffix, metadata=WITHOUT_DATE[suffix])
+                atomic.write_with(folder / f"{name.stem}.{suffix}", save)
+                figure.set_layout_engine("none")  # the layout takes half of the time, and need not be repeated
+    _delete_others(folder, experiment.figure_names)
+
+
+def draw(name: FigureName, videos: Sequence[VideoReport], tables: Sequence[Comparison], style: Style) -> Figure:
+    """One figure; raises :class:`NoData` if it has nothing to show. Charts cover the videos of their table."""
+    if name.kind in OF_VIDEO:
+        video = next((video for video in videos if video.name == name.subject), VideoReport(name.subject))
+        return OF_VIDEO[name.kind](video, style)
+    if name.kind in OF_TABLE:
+        table = next((table for table in tables if table.mode == name.subject), Comparison(name.subject, "", []))
+        return OF_TABLE[name.kind](table, style)
+    if name.kind == "convergence":
+        return curves.convergence(tables[0].videos, style, in_seconds=name.subject == "seconds")
+    return {"training": curves.training, "filter": curves.rejected}[name.kind](tables[0].videos, style)
+
+
+def _notice(text: str, style: Style) -> Figure:
+    figure = Figure((style.width, 0.8))
+    lines = textwrap.fill(printable(text), round(0.9 * style.width * LETTERS_PER_INCH))
+    figure.text(0.5, 0.5, lines, ha="center", va="center", color="#555555")
+    return figure
+
+
+def _delete_others(folder: Path, names: Sequence[FigureName]) -> None:
+    """Delete the files of all figures that an experiment can have, except for these."""
+    modes, pictured = ["first", "strided", joints.MODE, *READERS], list(folder.glob("videos/*/"))
+    possible = chart_names(modes, fits=True, scores_fits=True, filters=True)
+    possible += [FigureName(kind, path.name) for path in pictured for kind in OF_VIDEOS]
+    for file in files_of(set(possible) - set(names)):
+        (folder / file).unlink(missing_ok=True)
+    for path in pictured:
+        with contextlib.suppress(OSError):  # it still has files
+            path.rmdir()

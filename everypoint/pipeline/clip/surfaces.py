@@ -1,0 +1,43 @@
+"""Query a motion model for its pseudo-depth and its canonical space, which the figures of an experiment show."""
+
+from __future__ import annotations
+
+import numpy as np
+import torch
+
+from everypoint.base.artifacts.surfaces import Surfaces, spread_frames
+from everypoint.geometry import cell_centres
+from everypoint.motion.inference.readout import Nearness, depth_map, points_at_once
+from everypoint.motion.model import VideoModel
+from everypoint.motion.windows import WindowedModel, model_at, nearness_of
+
+CANONICAL_FRAMES = 5
+
+
+def surfaces_of(model: VideoModel | WindowedModel, depth_frames: int) -> Surfaces:
+    """The pseudo-depth in so many frames, and the canonical points of some frames.
+
+    Each temporal window of a long video has its own canonical space. This takes that of the middle frame.
+    """
+    shown, middle, nearness = spread_frames(model.frames, depth_frames), model.frames // 2, nearness_of(model)
+    depths = np.stack([nearness(frame) for frame in shown.tolist()])
+    single, in_window = model_at(model, middle)
+    frames, first = spread_frames(single.frames, CANONICAL_FRAMES), middle - in_window
+    own = Nearness(single)
+    layers = np.stack([own(frame) for frame in frames.tolist()])
+    points = np.stack([_canonical_points(single, frame, layers.shape[1:]) for frame in frames.tolist()])
+    return Surfaces(shown, depths, first + frames, points, layers)
+
+
+@torch.no_grad()
+def _canonical_points(model: VideoModel, frame: int, size: tuple[int, int]) -> np.ndarray:
+    """The canonical points float32 [h, w, 3] of the surface in each cell of a frame."""
+    device, parts = next(model.parameters()).device, model.frame_parameters()
+    cells = cell_centres(size, model.frame_size).reshape(-1, 2).to(device)
+    depths = torch.from_numpy(depth_map(model, frame, size)).flatten().to(device)
+    limit = points_at_once(model, device)
+    points = [
+        model.to_canonical(xy, depth, torch.full((len(xy),), frame, device=device), parts)
+        for xy, depth in zip(cells.split(limit), depths.split(limit), strict=True)
+    ]
+    return torch.cat(points).reshape(*size, 3).float().cpu().numpy()
