@@ -83,10 +83,10 @@ class _Package:
     def data_digests(self, module: str, used: Container[ast.stmt]) -> Iterator[str]:
         """The hashes of the data files that the ``used`` statements of a module name in string literals."""
         nodes = (node for statement in self.statements(module) if statement in used for node in ast.walk(statement))
-        for text in {node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)}:
-            for path in self._files.data_files(module, text):
-                with open(path, "rb") as file:
-                    yield hashlib.file_digest(file, "sha256").hexdigest()
+        texts = {node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)}
+        for path in set(self._files.data_files(module, texts)):
+            with open(path, "rb") as file:
+                yield hashlib.file_digest(file, "sha256").hexdigest()
 
     def references(self, module: str, statement: ast.stmt) -> Iterator[Reference]:
         """All names that a statement may read or import."""

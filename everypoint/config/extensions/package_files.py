@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import functools
 import os
+import re
 import sys
+from collections.abc import Iterator
 from importlib.metadata import distributions
 from pathlib import Path
 
 INSTALLED = frozenset({"site-packages", "dist-packages"})
+VISIBLE_FOLDERS = "[!._]*/"
 DATA_SUFFIXES = (".json", ".yaml", ".yml", ".toml", ".npy", ".npz", ".pt", ".pth", ".ckpt", ".safetensors", ".onnx")
 
 
@@ -34,8 +37,8 @@ class PackageFiles:
         """The modules that a dynamic import with this text in its argument may load. This class follows none."""
         return []
 
-    def data_files(self, module: str, text: str) -> list[Path]:
-        """The data files that a text in a module's code may name. This class counts none."""
+    def data_files(self, module: str, texts: set[str]) -> list[Path]:
+        """The data files that the texts in a module's code may name. This class counts none."""
         return []
 
 
@@ -58,12 +61,22 @@ class ProjectFiles(PackageFiles):
         names = {top, *(".".join(path.parts).removesuffix(".__init__") for path in paths)}
         return list(filter(self.file, names))
 
-    def data_files(self, module: str, text: str) -> list[Path]:
-        """The files of weights or settings that have this path, beside the module or in a folder beside it."""
-        if (source := self.file(module)) is None or not text.endswith(DATA_SUFFIXES):
+    def data_files(self, module: str, texts: set[str]) -> list[Path]:
+        """The files of weights or settings whose paths end with one of the texts.
+
+        All of the module's top-level package is searched. Outside of it there may be results and data sets, so only
+        the folders beside the module count there, and those that the texts name.
+        """
+        names = [text for text in texts if text.endswith(DATA_SUFFIXES)]
+        if (source := self.file(module)) is None or not names:
             return []
-        folders = [source.parent, *source.parent.glob("[!._]*/")]
-        return [path for folder in folders if os.path.isfile(path := folder / text)]
+        depth = module.count(".") + (source.stem == "__init__")
+        folders = {source.parent, *source.parent.glob(VISIBLE_FOLDERS)}
+        folders.update(source.parents[depth - 1].glob("**/") if depth else ())
+        parts = {part for text in texts for part in re.split(r"[/\\]", text)}
+        for start in {*folders, source.parents[depth]}:  # the last contains the package
+            folders.update(_named_below(start, parts))
+        return [path for folder in folders for name in names if os.path.isfile(path := folder / name)]
 
     @functools.cached_property
     def _search_path(self) -> list[Path]:
@@ -85,6 +98,14 @@ class ProjectFiles(PackageFiles):
         """The top-level names of each distribution that is installed beside the plug-in."""
         records = (found.read_text("RECORD") or "" for found in distributions(path=[str(self._root)]))
         return [{line.partition("/")[0].partition(".")[0] for line in record.splitlines()} for record in records]
+
+
+def _named_below(folder: Path, texts: set[str]) -> Iterator[Path]:
+    """The folders at any depth whose paths can be put together from these texts."""
+    for child in folder.glob(VISIBLE_FOLDERS):
+        if child.name in texts:
+            yield child
+            yield from _named_below(child, texts)
 
 
 def _source_in(folder: Path, module: str) -> Path | None:

@@ -81,6 +81,15 @@ def read_yaml(path: str | os.PathLike[str]) -> dict[str, Any]:
     return value
 
 
+def utf8_text(path: str | os.PathLike[str]) -> str:
+    """The text of a file as Snakemake reads it; raises :class:`ConfigError` if it has another encoding."""
+    text, encoding = decoded(Path(path).read_bytes(), str(path), ConfigError)
+    if not encoding.startswith("utf-8"):
+        why = f"it is saved as {encoding}, but Snakemake reads only UTF-8"
+        raise ConfigError(f"{path} cannot be used", why, "save it as UTF-8, or use everypoint run")
+    return text
+
+
 def short(value: Any) -> str:
     """A value in a message."""
     text = "empty" if value is None else repr(value)

@@ -8,6 +8,7 @@ import logging
 import math
 import os
 import re
+import ssl
 import time
 from http import HTTPStatus
 from pathlib import Path
@@ -61,6 +62,9 @@ def download_url(url: str, target: Path, label: str, authorization: str = "") ->
             with attempt:
                 _receive(url, part, label, {"Authorization": authorization} if authorization else {})
                 patiently(os.replace, part, target)
+    except (ImportError, ValueError, httpx2.InvalidURL, ssl.SSLError) as error:  # httpx2 cannot build its client
+        cure = "check the address, and variables such as ALL_PROXY and SSL_CERT_FILE"
+        raise AssetError(f"{url} cannot be downloaded", str(error), cure) from error
     except (httpx2.HTTPError, FileNotFoundError) as error:
         reason = f"HTTP Error {error.response.status_code}" if isinstance(error, httpx2.HTTPStatusError) else str(error)
         kept = f", and the next try continues after {_size(part)} bytes" if _size(part) else ""

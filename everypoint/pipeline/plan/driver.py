@@ -15,6 +15,7 @@ import yaml
 from everypoint.base.artifacts.atomic import LONG_PATHS
 from everypoint.base.host import system
 from everypoint.config.load import read_yaml
+from everypoint.config.reading.yaml_file import utf8_text
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import ConfigError, ends_with_a_sentence
 from everypoint.pipeline.jobs import memory
@@ -36,7 +37,7 @@ def default_config(basedir: str | os.PathLike[str]) -> Path:
 def check_yaml(files: Iterable[str | os.PathLike[str]]) -> list[str]:
     """The names of these files. Ends the process when one is not YAML, holds a key twice or is read otherwise."""
     for file in files:
-        if read_yaml(file) != (yaml.load(Path(file).read_bytes(), SNAKEMAKES) or {}):  # which it hands us
+        if read_yaml(file) != (yaml.load(utf8_text(file), SNAKEMAKES) or {}):  # which it hands us
             why = "Snakemake reads numbers such as 0010, 1:30 and 2026-01-02, and keys such as off, in another way"
             raise ConfigError(f"{file} cannot be used", why, "put them in quotation marks, or use everypoint run")
     return [str(file) for file in files]

@@ -68,6 +68,30 @@ def test_the_data_files_that_the_code_names_count(edited, counts, tmp_path, monk
     assert len(digests) == 1 + counts
 
 
+@pytest.mark.parametrize(
+    ("module", "edited", "counts"),
+    [
+        ("probe", "assets/small/w.pt", True),
+        ("probe", "results/clip/w.pt", False),  # the code does not name these folders
+        ("my.nets.probe", "my/nets/any/deep/folder/w.pt", True),
+        ("my.nets.probe", "my/files/w.pt", True),
+        ("my.nets.probe", "assets/small/w.pt", True),
+        ("my.nets.probe", "results/clip/w.pt", False),
+    ],
+)
+def test_weights_count_at_any_depth(module, edited, counts, tmp_path, monkeypatch):
+    source = tmp_path / f"{module.replace('.', '/')}.py"
+    for path in (source, tmp_path / edited):
+        path.parent.mkdir(parents=True, exist_ok=True)
+    source.write_text('def track():\n    return HERE / "assets" / "small" / "w.pt"\n')
+    monkeypatch.setitem(sys.modules, module, SimpleNamespace(__file__=str(source)))
+    digests = set()
+    for content in ("1", "2"):
+        (tmp_path / edited).write_text(content)
+        digests.add(source_digest(module, "track"))
+    assert len(digests) == 1 + counts
+
+
 IMPORTS = {
     "from nets.model import SPEED": True,
     "from model import SPEED": True,  # by sys.path

@@ -28,7 +28,8 @@ def opened(url: str, login: Login | None, host: str, timeout: float) -> Iterator
     Raises :class:`LoginError` if the login is missing or refused, and :class:`InputError` for any other failure.
     """
     what, response = f"{host} cannot be opened", None
-    with httpx2.Client(timeout=timeout, trust_env=False, headers={"Accept-Encoding": "identity"}) as client:
+    headers = {"Accept-Encoding": "identity"}
+    with httpx2.Client(verify=_authorities(url, what), timeout=timeout, trust_env=False, headers=headers) as client:
         try:
             response = _followed(client, client.build_request("GET", url), login, what)
         except (httpx2.HTTPError, httpx2.InvalidURL, ValueError, NotImplementedError) as error:
@@ -37,6 +38,16 @@ def opened(url: str, login: Login | None, host: str, timeout: float) -> Iterator
             raise InputError(what, why, cure)
         with contextlib.closing(response):
             yield response
+
+
+def _authorities(url: str, what: str) -> ssl.SSLContext | bool:
+    """The certificates that downloads trust too. A client that ignores proxies would also ignore SSL_CERT_FILE."""
+    try:
+        return httpx2.create_ssl_context()
+    except OSError as error:
+        if not url.lower().startswith("https:"):
+            return True  # those of the system, in case it redirects
+        raise InputError(what, "the certificates in SSL_CERT_FILE cannot be read", "check that variable") from error
 
 
 def chunks_of(response: httpx2.Response) -> Iterator[bytes]:
@@ -102,7 +113,7 @@ def _explained(error: BaseException) -> tuple[str, str]:
     while cause is not None and not isinstance(cause, OSError):
         cause = cause.__cause__ or cause.__context__
     if isinstance(cause, ssl.SSLCertVerificationError):
-        cure = "use its rtsp:// address, or give it a certificate for this host that your system trusts"
+        cure = "use its rtsp:// address, or set SSL_CERT_FILE to its certificate or to that of its authority"
         return "its certificate is not trusted, perhaps because it is self-signed", cure
     if isinstance(cause, ssl.SSLError):
         return "it does not answer in a supported version of TLS", "use its http:// or rtsp:// address"

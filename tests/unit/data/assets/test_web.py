@@ -1,6 +1,8 @@
 """Downloads over a poor line: progress is never a failure, and never lost."""
 
 import email.utils
+import os
+import socket
 import time
 
 import pytest
@@ -72,3 +74,16 @@ def test_a_server_that_requests_a_day_is_given_up(server, item):
     server.faults["/thing.bin"] = [busy("86400")]
     with pytest.raises(AssetError, match="503"):
         fetch_asset(item)
+
+
+def test_a_socks_proxy_is_supported_and_an_unknown_kind_is_explained(server, item, tmp_path, monkeypatch):
+    for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
+        monkeypatch.delenv(name)
+    monkeypatch.setenv("NO_PROXY", "127.0.0.1")
+    with socket.socket() as proxy:  # a port of our own, which accepts nothing
+        proxy.bind(("127.0.0.1", 0))
+        monkeypatch.setenv("ALL_PROXY", f"socks://127.0.0.1:{proxy.getsockname()[1]}")
+        with pytest.raises(AssetError, match="ALL_PROXY"):
+            web.download_url(server.url("/thing.bin"), tmp_path / "thing", "thing")
+        monkeypatch.setenv("ALL_PROXY", f"socks5://127.0.0.1:{proxy.getsockname()[1]}")
+        assert fetch_asset(item).read_bytes() == DATA

@@ -34,6 +34,16 @@ def test_failures_end_the_process_with_one_sentence(tmp_path, monkeypatch):
     assert str(default_config("/checkout")) == "/checkout/workflow_config.yaml"
 
 
+@pytest.mark.parametrize("encoding", ["windows-1252", "utf-16"])
+def test_an_encoding_that_snakemake_cannot_read_is_named(tmp_path, encoding):
+    file, text = tmp_path / "c.yaml", "methods: [draft]  # one pixel is 0.4 µm\n"
+    file.write_text(text, encoding)
+    with pytest.raises(SystemExit, match=f"it is saved as {encoding}.*save it as UTF-8"):
+        check_yaml([file])
+    file.write_text(text, "utf-8-sig")
+    assert check_yaml([file]) == [str(file)]
+
+
 def test_numbers_that_snakemake_reads_otherwise_are_refused(tmp_path):
     """It hands us its own reading of a --configfile, in which 0010 is 8."""
     file = tmp_path / "c.yaml"
