@@ -11,6 +11,7 @@ import contextlib
 import dataclasses
 import datetime
 import math
+import mmap
 import os
 import re
 from dataclasses import dataclass
@@ -53,7 +54,7 @@ class Stream:
     path: Path
     container: str  # a key of CONTAINERS
     codec: str
-    width: int  # as stored, before rotation; 0 if the header was not read, and frames then keep their own size
+    width: int  # after its crop, before rotation; 0 if the header was not read, and frames then keep their own size
     height: int
     fps: float | None
     duration: float | None  # seconds, of the longest stream in the file
@@ -196,11 +197,8 @@ def _levels_seen(stream: Stream) -> tuple[float, float] | None:
     last = max(0.0, (stream.duration or 0.0) - 1.5 / (stream.fps or 1))
     for second in np.linspace(0, last, SAMPLES if last else 1).tolist():
         for frame in stream.request({"frames": {**one, "seek": (second, second) if second else None}}):
-            values = np.frombuffer(frame["pixels"], "<u2")
-            samples.append(values[:: 1 + len(values) // 10**6, None].copy())
-        if samples and levels_of(samples) is None:
-            return None
-    return levels_of(samples) if samples else None
+            samples.append(np.frombuffer(frame["pixels"], "<u2").reshape(*frame["size"], -1).copy())
+    return levels_of(samples, 1 + samples[0].size // 10**6) if samples else None
 
 
 def _fields_seen(stream: Stream) -> str:
@@ -240,10 +238,14 @@ def _exact_rate(stored: float) -> float | None:
 
 
 def _cut_off(path: Path, container: str) -> bool:
-    """Whether the end of a GIF or AVI file is missing. FFmpeg does not report it for these."""
+    """Whether the end of a GIF, y4m or AVI file is missing. FFmpeg does not report it for these."""
     with open(path, "rb") as file:
         head = file.read(8)
         if container == "gif":
             file.seek(-1, os.SEEK_END)
             return file.read(1) != b";"
+        if container == "y4m":  # all its frames have the same size
+            with mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as data:
+                second = data.find(b"FRAME\n", (first := data.find(b"\n") + 1) + 1)
+                return second > 0 and (len(data) - first) % (second - first) > 0
         return container == "avi" and int.from_bytes(head[4:], "little") + 8 > os.fstat(file.fileno()).st_size

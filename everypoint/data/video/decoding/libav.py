@@ -76,10 +76,11 @@ class Source:
         """Describe the video."""
         video, codec = self.video, self.video.cctx
         tags = {name.lower(): value for name, value in (video.metadata | self.container.metadata).items()}
+        top, bottom, left, right = _crop(codec)
         yield {
             "number": video.index,
             "codec": codec.codec.canonical_name,
-            "size": [codec.height, codec.width],
+            "size": [codec.height - top - bottom, codec.width - left - right],
             "pixels": codec.pix_fmt or "",
             "fps": float(video.average_rate or 0),
             "guessed_fps": float(video.guessed_rate or 0),
@@ -276,11 +277,17 @@ def _turn(codec: Any) -> int:
     return round(math.degrees(math.atan2(b * math.hypot(a, c), a * math.hypot(b, d)))) % 360
 
 
+def _crop(codec: Any) -> tuple[int, int, int, int]:
+    """The pixels that the container removes at the top, bottom, left and right."""
+    top, bottom, left, right = struct.unpack("<4I", codec.coded_side_data.get("frame_cropping") or bytes(16))
+    return (top, bottom, left, right) if top + bottom < codec.height and left + right < codec.width else (0, 0, 0, 0)
+
+
 def _upright(codec: Any) -> Iterator[Filter]:
     """The filters that crop, turn and mirror frames as their container demands."""
-    if stored := codec.coded_side_data.get("frame_cropping"):
-        top, bottom, left, right = struct.unpack("<4I", stored)
-        yield "crop", f"w=iw-{left + right}:h=ih-{top + bottom}:x={left}:y={top}"
+    top, bottom, left, right = _crop(codec)
+    if top or bottom or left or right:
+        yield "crop", f"w=iw-{left + right}:h=ih-{top + bottom}:x={left}:y={top}:exact=1"
     turn, (a, _, _, c, d, *_) = _turn(codec), _display_matrix(codec)
     if turn == 90:
         yield "transpose", "cclock_flip" if c > 0 else "clock"

@@ -10,7 +10,7 @@ from __future__ import annotations
 import collections
 import contextlib
 import math
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 from xml.etree import ElementTree as ET
 
@@ -25,6 +25,7 @@ class Layout(NamedTuple):
     pages: dict[Plane, dict[int, int]]  # the numbers of the pages by their moment
     files: list[str]  # all that continue its first plane in time, itself included, in that order
     images: int  # that have pages in the file, such as several positions of the stage
+    moments: int  # that its XML declares
     times: dict[int, float]  # the seconds of its first plane by their moment, as far as they are noted
 
 
@@ -70,7 +71,15 @@ def layout_of(root: ET.Element, name: str, uuid: str, count: int, samples: int) 
     first = min(pages, default=None)
     in_time = sorted((place.moment, place.file or name) for place in places if place.plane == first)
     files = list(dict.fromkeys(file for _, file in in_time))
-    return Layout(dict(pages), files, len(images), dict(_times(pixels, first))) if first else None
+    moments = int(pixels.attrib["SizeT" if int(pixels.attrib["SizeT"]) > 1 else "SizeZ"])
+    return Layout(dict(pages), files, len(images), moments, dict(_times(pixels, first))) if first else None
+
+
+def axes_of(pixels: Mapping[str, str], samples: int) -> list[tuple[str, int]]:
+    """The letters and lengths of the axes along which pages follow each other, by the attributes of Pixels."""
+    order = [axis for axis in reversed(pixels.get("DimensionOrder", "")) if pixels.get(f"Size{axis}", "").isdecimal()]
+    lengths = {axis: int(pixels[f"Size{axis}"][:9]) // (samples if axis == "C" else 1) for axis in order}
+    return [(axis, length) for axis, length in lengths.items() if axis not in "YX" and length > 1]
 
 
 def _times(pixels: ET.Element, plane: Plane) -> Iterator[tuple[int, float]]:

@@ -77,10 +77,10 @@ class _Decoded(Stills):
     def __getitem__(self, index: int) -> np.ndarray:
         if self._size is None:
             first = self._raw(0)
-            if first.dtype == np.uint16:
+            if first.dtype != np.uint8:
                 chosen = np.linspace(0, len(self) - 1, min(SAMPLES, len(self))).round().astype(int)
                 samples = [first, *(self._raw(int(other)) for other in chosen[1:])]
-                self._levels = levels_of([image for image in samples if image.dtype == np.uint16])
+                self._levels = levels_of([image for image in samples if image.dtype == first.dtype])
             self._size = first.shape[:2]
             if index == 0:
                 return to_rgb8(first, self._levels)
@@ -91,7 +91,7 @@ class _Decoded(Stills):
                 f"{self._names[index]} has {size_text(raw.shape)} pixels, the earlier ones {size_text(self._size)}",
                 "resize all images to the same size",
             )
-        return to_rgb8(raw, self._levels)
+        return to_rgb8(raw, self._levels or (levels_of([raw]) if raw.dtype == np.float32 else None))
 
     @abstractmethod
     def _raw(self, index: int) -> np.ndarray:
@@ -122,7 +122,7 @@ class _Images(_Decoded):
             raise InputError(
                 f"{name} is not a frame of {self._entry.name}", why, "put such files directly into the folder of videos"
             )
-        return decode_raw(data, name)
+        return decode_raw(data, name, any_type=True)
 
     def _read(self, index: int) -> bytes:
         data = bytes_of(self._files[index])
@@ -145,7 +145,7 @@ class _Pages(_Decoded):
         self._pages = [moments[number][1:] for number in self._chosen]
         self._names = [f"page {number + 1} of {shown(moments[number][1].name)}" for number in self._chosen]
         self.times = [moments[number][0] / STILL_FPS for number in self._chosen]
-        self.notes += tiff.notes_of(entry.path)
+        self.notes += dict.fromkeys(note for path in entry.files for note in tiff.notes_of(path))
         if entry.further:
             for number, (_, path, _) in enumerate(moments):
                 self.files.setdefault(path, number)
@@ -153,7 +153,7 @@ class _Pages(_Decoded):
 
     def _raw(self, index: int) -> np.ndarray:
         file, page = self._pages[index]
-        return self._stack(file).read(page.number, self._names[index])
+        return self._stack(file).read(page, self._names[index])
 
     def source_hash(self) -> str:
         return files_hash(list(self.files) or [self._entry.path])

@@ -5,9 +5,7 @@ from __future__ import annotations
 import contextlib
 import io
 import itertools
-import math
 import mmap
-import re
 import struct
 import threading
 from collections.abc import Iterator, Sequence
@@ -18,14 +16,14 @@ from xml.etree import ElementTree as ET
 import numpy as np
 
 from everypoint.data.video.cache import cached_per_file, stamp_of
-from everypoint.data.video.decoding import ome
+from everypoint.data.video.decoding import ome, stack_axes
 from everypoint.data.video.decoding.pixels import MAX_PIXELS, check_pixels, turned
 from everypoint.data.video.paths import TIFF_SUFFIXES, UNREADABLE, bytes_of, shown
 from everypoint.errors import InputError
 
 MAX_PAGES = 200_000  # a damaged file may have a ring of them
 MAX_XML_BYTES = 1 << 28
-_PREMULTIPLIED, _STRAIGHT = 1, 2  # kinds of alpha
+_UNSPECIFIED, _PREMULTIPLIED, _STRAIGHT = 0, 1, 2  # kinds of extra samples; the last two are alpha
 _UNITS = {2: "in", 3: "cm"}  # of the resolution
 _WHITE_IS_ZERO, _BLACK_IS_ZERO, _RGB, _PALETTE, _YCBCR = 0, 1, 2, 3, 6  # photometric interpretations
 _JPEG = 6, 7  # compressions whose decoder converts YCbCr
@@ -33,10 +31,12 @@ _DAMAGED = ValueError, LookupError, TypeError, ArithmeticError, RuntimeError, Me
 
 
 class Page(NamedTuple):
-    """One page."""
+    """Where one image is stored."""
 
     number: int  # among all pages of the file
     size: tuple[int, int]  # (H, W)
+    samples: tuple[int, ...] = ()  # its part of each pixel, if the samples are channels or moments instead of colours
+    skipped: int = 0  # images that lie between the pixels of that page and its own, without pages of their own
 
 
 class Header(NamedTuple):
@@ -57,10 +57,13 @@ class Stack:
         with open(path, "rb") as file:
             self._file = _tiff_file(mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ))
 
-    def read(self, number: int, name: str) -> np.ndarray:
-        """A page as upright uint8 or uint16 [H, W, 1, 3 or 4], with straight alpha."""
+    def read(self, page: Page, name: str, *, as_labels: bool = False) -> np.ndarray:
+        """An image as upright uint8, uint16 or float32 [H, W, 1, 3 or 4], with straight alpha.
+
+        ``as_labels``, a single channel keeps its type and its values.
+        """
         with self._lock, _decoding(name):
-            return _decoded(self._file.pages[number], name)
+            return _decoded(self._file.pages[page.number], name, page.samples, page.skipped, as_labels=as_labels)
 
 
 def is_tiff(data: bytes) -> bool:
@@ -69,7 +72,7 @@ def is_tiff(data: bytes) -> bool:
 
 
 def first_page(data: bytes, name: str, *, as_labels: bool = False) -> np.ndarray:
-    """Like :meth:`Stack.read`, for a file in memory. ``as_labels``, a single channel keeps its type and its values."""
+    """Like :meth:`Stack.read`, for a file in memory."""
     with _decoding(name):
         return _decoded(_tiff_file(io.BytesIO(data)).pages.first, name, as_labels=as_labels)
 
@@ -82,12 +85,17 @@ def _decoding(name: str) -> Iterator[None]:
         raise InputError(f"{name} cannot be decoded", shown(str(error)), UNREADABLE) from error
 
 
-def _decoded(page: Any, name: str, *, as_labels: bool = False) -> np.ndarray:
+def _decoded(page: Any, name: str, samples: Sequence[int] = (), skipped: int = 0, *, as_labels: bool) -> np.ndarray:
     check_pixels(name, page.imagelength, page.imagewidth)
     if not 0 < page.size <= 4 * MAX_PIXELS:
         raise ValueError(f"it has {page.size} samples")
-    planes = page.asarray(squeeze=False, maxworkers=1)[:, 0]
-    image = np.moveaxis(planes, 0, 2).reshape(page.imagelength, page.imagewidth, -1)
+    if skipped:
+        file, offset = page.parent, page.dataoffsets[0] + skipped * page.nbytes
+        planes = file.filehandle.read_array(file.byteorder + page.dtype.char, page.size, offset).reshape(page.shaped)
+    else:
+        planes = page.asarray(squeeze=False, maxworkers=1)
+    image = np.moveaxis(planes[:, 0], 0, 2).reshape(page.imagelength, page.imagewidth, -1)
+    image = image[..., list(samples)] if samples else image
     if not (as_labels and image.shape[2] == 1 and page.photometric != _PALETTE):
         image = _as_shown(image, page, name)
     if image.shape[2] == 4 and page.extrasamples[:1] == (_PREMULTIPLIED,):
@@ -99,46 +107,60 @@ def _decoded(page: Any, name: str, *, as_labels: bool = False) -> np.ndarray:
 
 
 def _as_shown(samples: np.ndarray, page: Any, name: str) -> np.ndarray:
-    """Grey, RGB or RGBA values that use the range of their type, from the stored ``samples`` [H, W, C]."""
+    """Grey, RGB or RGBA values that use the range of their type, from the stored ``samples`` [H, W, C].
+
+    Signed, 32-bit and floating-point samples have no such range, and become float32.
+    """
     kind, bits = page.photometric, page.bitspersample
     if samples.dtype not in (bool, np.uint8, np.uint16):
-        raise InputError(f"{name} cannot be used", f"its pixels are {samples.dtype}", "save it with 8 or 16 bits")
+        return samples[..., : 3 if kind == _RGB else 1].astype(np.float32, casting="same_kind")
     if kind == _PALETTE and bits <= 8:
         palette = page.colormap.T
         return (palette >> 8 if palette.max() > 255 else palette).astype(np.uint8)[samples[..., 0].astype(np.uint8)]
     image = samples << (16 - bits) if bits > 8 else samples.astype(np.uint8) * (255 // (2**bits - 1))
-    if kind == _BLACK_IS_ZERO and page.extrasamples in ((_PREMULTIPLIED,), (_STRAIGHT,)):
+    if kind == _BLACK_IS_ZERO and image.shape[2] == 2 and _has_alpha(page):
         return image[..., [0, 0, 0, 1]]
     if kind in (_WHITE_IS_ZERO, _BLACK_IS_ZERO, _PALETTE):
         return ~image[..., :1] if kind == _WHITE_IS_ZERO and bits <= 8 else image[..., :1]
     if kind == _RGB or (kind == _YCBCR and page.compression in _JPEG):
-        return image[..., :4]
+        return image[..., : 4 if _has_alpha(page) else 3]
     raise InputError(f"{name} cannot be used", "its colours are not grey or RGB", "save it as grey, RGB or RGBA")
 
 
-def _tiff_file(source: Any) -> Any:
+def _has_alpha(page: Any) -> bool:
+    """Whether a page has transparency. In a plane of its own, tifffile declares any fourth channel as straight alpha."""
+    is_channel = page.extrasamples[:1] == (_UNSPECIFIED,) or (page.extrasamples == (_STRAIGHT,) and page.shaped[0] > 1)
+    return not is_channel and (bool(page.extrasamples) or page.samplesperpixel == 4)
+
+
+def _tiff_file(source: Any, *, for_axes: bool = False) -> Any:
     import tifffile  # only planning with TIFF files pays for the import
 
-    # For these vendors, tifffile would read all pages at once.
-    return tifffile.TiffFile(source, is_lsm=False, is_ndpi=False, is_scanimage=False)
+    # For the first kinds, tifffile would open other files, and for the last it would read all pages at once.
+    kinds = ("ome", "mmstack", "ndtiff", "ndpi", *(() if for_axes else ("lsm", "scanimage")))
+    flags: dict[str, Any] = {f"is_{kind}": False for kind in kinds}
+    return tifffile.TiffFile(source, **flags)
 
 
 @contextlib.contextmanager
-def _pages_in(path: Path) -> Iterator[Any]:
+def _pages_in(path: Path, *, for_axes: bool = False) -> Iterator[Any]:
     """The pages as tifffile lists them. Raises :class:`InputError` if the block finds it damaged."""
     try:
-        with open(path, "rb") as file, _tiff_file(file) as opened:
+        with open(path, "rb") as file, _tiff_file(file, for_axes=for_axes) as opened:
             yield opened.pages
     except _DAMAGED as error:
         raise InputError(f"{shown(path.name)} is not a readable TIFF", "it is damaged or incomplete") from error
 
 
 def is_stack(path: Path) -> bool:
-    """Whether a file is a TIFF with more than one page of the same size."""
+    """Whether a file is a TIFF with more than one page of the same size, or with several frames in one page."""
     with contextlib.suppress(InputError, OSError):
         if path.suffix.lower() in TIFF_SUFFIXES:
             with _pages_in(path) as pages:
-                return len(list(itertools.islice(_full_pages(pages), 2))) == 2
+                if len(list(itertools.islice(_full_pages(pages), 2))) == 2:
+                    return True
+                is_described = pages.first.is_shaped or pages.first.is_imagej or pages.first.is_stk
+            return is_described and len(pages_of(path)) > 1
     return False
 
 
@@ -151,8 +173,12 @@ def _full_pages(pages: Any) -> Iterator[Page]:
                 return
             seen.add(page.offset)
             own = page.imagelength, page.imagewidth
-            if not page.is_reduced and (size := size or own) == own:
+            if not page.is_reduced and (size := size or own) == own and _is_complete(page):
                 yield Page(number, own)
+
+
+def _is_complete(page: Any) -> bool:
+    return bool(page.dataoffsets[-1] + page.databytecounts[-1] <= page.parent.filehandle.size)
 
 
 @cached_per_file(16)
@@ -163,8 +189,8 @@ def _all_pages(path: Path) -> list[Page]:
             pages[MAX_PAGES]  # unlike len, this ends in a ring of pages
             raise InputError(f"{shown(path.name)} is refused", f"it is damaged, or has more than {MAX_PAGES} pages")
         with contextlib.suppress(*_DAMAGED):
-            if pages.parent.is_uniform and pages[-1].shape == pages.first.shape:  # parsing all takes 0.1 ms per page
-                return [Page(number, size) for number in range(len(pages))]
+            if pages.parent.is_uniform and pages[-1].shape == pages.first.shape and _is_complete(pages[-1]):
+                return [Page(number, size) for number in range(len(pages))]  # parsing all takes 0.1 ms per page
         return list(_full_pages(pages)) or [Page(0, size)]
 
 
@@ -192,7 +218,7 @@ def moments_of(paths: Sequence[Path]) -> list[tuple[int, Path, Page]]:
         if found and len({moment for moment, _, _ in found}) == len(found):
             return [(moment - found[0][0], path, page) for moment, path, page in found]
     if len(paths) == 1:
-        return [(moment, paths[0], page) for moment, page in enumerate(_in_plain_order(paths[0]))]
+        return [(moment, paths[0], page) for moment, page in enumerate(_by_axes(paths[0])[0])]
     pages_in_turn = [(path, page) for path in paths for page in pages_of(path)]
     return [(moment, path, page) for moment, (path, page) in enumerate(pages_in_turn)]
 
@@ -215,38 +241,33 @@ def times_of(paths: Sequence[Path]) -> list[float] | None:
     return [round(time - times[0], 9) for time in times] if len(times) == len(moments) and len(set(times)) > 1 else None
 
 
-def _in_plain_order(path: Path) -> list[Page]:
-    """The first page of each moment, by the numbers of channels and planes in the header."""
-    pages, header, name = _all_pages(path), header_of(path), shown(path.name)
-    every, images = _pages_per_moment(header), _numbers(header).get("images", 1)
+@cached_per_file(16)
+def _by_axes(path: Path) -> tuple[list[Page], list[str]]:
+    """The first image of each moment by the axes in the header, and warnings about the other images."""
+    images, header, name, notes = _all_pages(path), header_of(path), shown(path.name), []
     if not header.fields and (other := _metadata_path(path)) != path:
         why = f"its channels are described in {shown(other.name)}, which is missing or unreadable"
         raise InputError(f"{name} cannot be read", why, "put that file beside it, and keep the original names")
-    if len(pages) == 1 and images > 1:  # as ImageJ writes files from 4 GB on
-        why = f"ImageJ has stored {images} images in it as one page"
-        raise InputError(f"{name} cannot be read", why, "save it in ImageJ as an image sequence or as AVI")
-    if len(pages) % every:
-        why = f"its {len(pages)} pages are no multiple of the {every} channels and planes in its header"
-        cure = "if it is part of a split series, give it its original name; or save one channel alone"
-        raise InputError(f"{name} cannot be read", why, cure)
-    return pages[::every]
-
-
-def _pages_per_moment(header: Header) -> int:
-    """All channels of one plane come first, then those of the other planes."""
-    numbers = _numbers(header)
-    if not header.ome:
-        planes = numbers.get("slices", 1) if numbers.get("frames", 1) > 1 else 1  # without frames, planes are moments
-        return max(1, numbers.get("channels", 1) * planes)
-    if numbers.get("SizeT", 1) * numbers.get("SizeZ", 1) == 1:  # tifffile calls an unnamed axis channels
-        return 1
-    inner = header.fields.get("DimensionOrder", "").partition("T" if numbers.get("SizeT", 1) > 1 else "Z")[0]
-    pages = {"C": numbers.get("SizeC", 1) // header.samples, "Z": numbers.get("SizeZ", 1)}  # RGB is one page
-    return math.prod(max(1, pages.get(axis, 1)) for axis in inner)
-
-
-def _numbers(header: Header) -> dict[str, int]:
-    return {name: int(value) for name, value in header.fields.items() if re.fullmatch("[0-9]{1,9}", value)}
+    with _pages_in(path, for_axes=True) as pages:
+        first, stored = pages.first, pages.parent.filehandle.size
+        axes, of_samples = stack_axes.split(stack_axes.axes_of(pages.parent), first.size, name)
+        axes = ome.axes_of(header.fields, header.samples) if header.ome else axes
+        if len(images) == 1 and first.is_final:  # as ImageJ writes files from 4 GB on, and MetaMorph all
+            count = min(stack_axes.length_of(axes), (stored - first.dataoffsets[0]) // first.nbytes, MAX_PAGES)
+            images = [images[0]._replace(skipped=skipped) for skipped in range(count)] or images
+        if of_samples == "C":
+            images = [image._replace(samples=(0, 1, 2) if first.photometric == _RGB else (0,)) for image in images]
+        elif of_samples != "S":  # tifffile stores an axis of three or four images like colours
+            axes, samples = [*axes, (of_samples, first.samplesperpixel)], range(first.samplesperpixel)
+            images = [image._replace(samples=(sample,)) for image in images for sample in samples]
+        elif first.samplesperpixel == 4 and _has_alpha(first):
+            notes.append("its fourth channel is declared as transparency, so its frames are shown over black")
+    if [letter for letter, _ in axes] == ["C"] and header.ome:  # so tifffile calls an unnamed axis
+        axes, notes = [], ["its OME-XML has channels but no moments, so each channel counts as a frame"]
+    if ".ome." in name.lower() and not header.fields:
+        notes.append("its OME-XML is missing or damaged, so each page counts as a frame, even of another channel")
+    chosen = stack_axes.choose(axes, len(images), name)
+    return [images[index] for index in chosen.images], notes + chosen.notes
 
 
 def files_of_series(path: Path) -> list[str]:
@@ -258,10 +279,28 @@ def files_of_series(path: Path) -> list[str]:
 
 
 def notes_of(path: Path) -> list[str]:
-    """A warning if a file has several images."""
-    layout = _ome_layout(path)
-    note = "images, such as positions of the stage, and only the first is tracked; save each in a file of its own"
-    return [f"it has {layout.images} {note}"] if layout and layout.images > 1 else []
+    """Warnings about the images of a file that are not tracked, or that are missing."""
+    if layout := _ome_layout(path):
+        header = header_of(path)
+        axes = ome.axes_of(header.fields, header.samples)
+        notes = stack_axes.choose(axes, stack_axes.length_of(axes), shown(path.name)).notes if axes else []
+        notes += stack_axes.missing_notes(len(pages_of(path)), layout.moments if len(layout.files) == 1 else 0)
+        note = "images, such as positions of the stage, and only the first is tracked; save each in a file of its own"
+        notes += [f"it has {layout.images} {note}"] if layout.images > 1 else []
+    else:
+        notes = _by_axes(path)[1]
+    if any("incomplete" in note for note in notes) or not _is_cut_off(path):
+        return notes
+    return [*notes, f"the file is incomplete; its first {len(pages_of(path))} frames are used"]
+
+
+def _is_cut_off(path: Path) -> bool:
+    """Whether the last page lacks pixels, or points to a further page."""
+    with contextlib.suppress(InputError), _pages_in(path) as pages:
+        file, is_complete = pages.parent, _is_complete(pages[-1])
+        file.filehandle.seek(pages.next_page_offset)
+        return not is_complete or any(file.filehandle.read(file.tiff.offsetsize))
+    return True
 
 
 def header_of(path: Path) -> Header:

@@ -13,7 +13,6 @@ from typing import NamedTuple
 
 import cv2
 import numpy as np
-from PIL import Image
 
 from everypoint.base.artifacts import atomic
 from everypoint.data.video.decoding import tiff
@@ -28,7 +27,7 @@ ARRAYS = (".npy", ".npz")
 NUMBERS = (*ARRAYS, ".exr", ".pfm")  # formats that never hold a mere preview
 SUFFIXES = (*NUMBERS, ".pgm", *sorted(IMAGE_SUFFIXES))
 AGAIN = "write it again"
-_UNREADABLE = *DAMAGED, EOFError, RuntimeError, zipfile.BadZipFile, zlib.error, cv2.error, Image.DecompressionBombError
+_UNREADABLE = *DAMAGED, EOFError, RuntimeError, zipfile.BadZipFile, zlib.error, cv2.error
 DISPARITY = re.compile(r"(?<![a-z])(?:disp(?:s|arity|arities)?|inv(?:erse)?[ _-]?depths?)(?![a-z])", re.IGNORECASE)
 NOT_DEPTH = re.compile(  # what depth models and data sets save beside it
     r"(?<![a-z])(?:conf(?:idence)?|uncertainty|masks?|valid|sky|normals?|flow|error|poses?|[ie][nx]trinsics?)(?![a-z])",
@@ -57,9 +56,8 @@ def open_maps(path: Path, *, inverse: bool = False) -> Iterator[Maps]:
     elif suffix == ".npy":
         yield _of_array(path, atomic.load_npy(path, mmap=True, cure=AGAIN))
     elif tiff.is_stack(path):
-        pages = tiff.pages_of(path)
-        with _readable(path), Image.open(path) as image:
-            yield Maps(len(pages), lambda index: _page(path, image, pages[index]))
+        pages, stack = tiff.pages_of(path), tiff.Stack(path)
+        yield Maps(len(pages), lambda index: _grey(path, stack.read(pages[index], shown(path.name), as_labels=True)))
     elif suffix in SUFFIXES:
         values = _grey(path, _exr(path) if suffix == ".exr" else _picture(path))
         yield Maps(1, lambda _: values)
@@ -166,12 +164,6 @@ def _picture(path: Path) -> np.ndarray:
         if pixels is None:
             raise ValueError("it is damaged or not an image")
     return pixels
-
-
-def _page(path: Path, image: Image.Image, page: tiff.Page) -> np.ndarray:
-    check_pixels(shown(path.name), *page.size)
-    image.seek(page.number)
-    return _grey(path, np.array(image))
 
 
 def _exr(path: Path) -> np.ndarray:

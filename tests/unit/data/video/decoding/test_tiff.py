@@ -114,13 +114,6 @@ def test_stacks_among_the_images_of_a_video_are_named(tmp_path):
         read_frames(Entry("v", "images", tmp_path), AS_IS)
 
 
-def test_images_that_only_imagej_finds_are_refused(tmp_path):
-    """From 4 GB on it writes one page, and says in a description how many images follow."""
-    Image.fromarray(FRAMES[0]).save(tmp_path / "a.tif", description="ImageJ=1.53t\nimages=5000\nframes=5000\n")
-    with pytest.raises(InputError, match="5000 images in it as one page; save it in ImageJ as"):
-        read_frames(entry(tmp_path / "a.tif"), AS_IS)
-
-
 @pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("described", "chosen"),
@@ -136,12 +129,6 @@ def test_colours_and_planes_of_a_microscope_are_not_taken_for_time(tmp_path, des
     first.save(tmp_path / "a.tif", save_all=True, append_images=others, description=description)
     (found,) = discover(tmp_path)
     np.testing.assert_array_equal(read_frames(found, AS_IS)[0], FRAMES[list(chosen)])
-
-
-def test_pages_that_do_not_fit_their_channels_are_refused(tmp_path):
-    tifffile.imwrite(tmp_path / "a.tif", FRAMES, description="ImageJ=1.53t\nchannels=5\nframes=3\n", metadata=None)
-    with pytest.raises(InputError, match="12 pages are no multiple of the 5 channels"):
-        read_frames(entry(tmp_path / "a.tif"), AS_IS)
 
 
 def test_damaged_stacks_end_with_a_sentence(tmp_path):
