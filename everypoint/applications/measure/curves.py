@@ -22,6 +22,11 @@ MEAN_DISTANCE = np.sqrt(np.pi / 2)  # of a normal error in a plane, in standard 
 STEP = 0.01  # px over which the scale at a place is measured
 OF_A_POINT = {"x": "", "y": "", "vx": "/s", "vy": "/s", "speed": "/s"}  # with what follows the unit of length
 OF_A_POINT |= {"ax": "/s2", "ay": "/s2", "acceleration": "/s2", "travelled": ""}
+PER_FRAME = "frames"  # the time base of a source without a rate
+NO_RATE = (
+    "the video has no frame rate, so speeds are per frame; set capture_fps, "
+    "or set frames.clock to names if the names of its images are times"
+)
 
 logger = logging.getLogger(__name__)
 
@@ -47,11 +52,11 @@ class Measures:
     """What :meth:`everypoint.Tracks.measure` returns.
 
     Attributes:
-        time: real seconds [T] since the first frame; NaN if they are withheld.
+        time: real seconds [T] since the first frame; NaN if they are unknown or withheld.
         smoothing: the method, in words.
-        time_base: where the times come from: ``video``, ``capture_fps``, ``assumed 25 frames per second``, or
-            ``withheld`` if the source contradicts itself. Speeds and accelerations are then NaN.
-        warning: a sentence if the frame rate was only assumed, or if times are withheld; else empty.
+        time_base: where the times come from: ``video`` or ``capture_fps``. With ``frames``, the source has no rate,
+            and speeds are per frame. With ``withheld``, it contradicts itself, and speeds and accelerations are NaN.
+        warning: a sentence if there are no times; else empty.
     """
 
     def __init__(self, tracks: Tracks, options: MeasureOptions) -> None:
@@ -61,7 +66,7 @@ class Measures:
         self.time = seconds(tracks, options.capture_fps)
         self.time_base, self.warning = "capture_fps" if options.capture_fps else tracks.time_base, ""
         if self.time_base.startswith("assumed"):
-            self.warning = f"the video has no frame rate, so times and speeds have an {self.time_base}; set capture_fps"
+            self.time_base, self.warning = PER_FRAME, NO_RATE
         self._warned = False
         self.smoothing = f"Savitzky-Golay of order {options.order} over {options.window} frames"
         is_new = ~are_repeats(tracks.meta, len(self.time))  # a repeated picture is no new measurement
@@ -69,9 +74,12 @@ class Measures:
         cuts = np.searchsorted(self._measured, tracks.meta.get("cuts", ())).tolist()
         self._smoother = Smoother(self.time[is_new], options.window, options.order, cuts)
         if self.time_base == WITHHELD:
-            self.time, self.warning = np.full_like(self.time, np.nan), withheld_note(tracks.meta["time_conflict"])
-        length = unit_of(tracks, options)
-        self._units = {name: length + per for name, per in OF_A_POINT.items()} | {"distance": length, "angle": "deg"}
+            self.warning = withheld_note(tracks.meta["time_conflict"])
+        if self.warning:
+            self.time = np.full_like(self.time, np.nan)
+        length, time = unit_of(tracks, options), "frame" if self.time_base == PER_FRAME else "s"
+        self._units = {name: length + per.replace("s", time) for name, per in OF_A_POINT.items()}
+        self._units |= {"distance": length, "angle": "deg"}
 
     def point(self, name: str) -> dict[str, Curve]:
         """``x``, ``y``, ``vx``, ``vy``, ``speed``, ``ax``, ``ay``, ``acceleration`` and ``travelled`` of one point."""

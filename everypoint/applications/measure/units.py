@@ -16,6 +16,7 @@ def seconds(tracks: Tracks, capture_fps: float | None) -> np.ndarray:
     """Real time [T] since the first frame, even if it is withheld.
 
     With ``capture_fps``, the usual step between two pictures is one frame of the camera; gaps stay gaps.
+    Without it, a video that has no rate counts frames of the source instead of seconds.
     """
     times = likely_times(tracks.meta, tracks.fps, len(tracks.xy))
     is_new = ~are_repeats(tracks.meta, len(times))
@@ -23,7 +24,7 @@ def seconds(tracks: Tracks, capture_fps: float | None) -> np.ndarray:
     if (steps <= 0).any():  # time stamps that do not rise tell nothing
         times, steps = (np.cumsum(is_new) - 1) / tracks.fps, np.full(len(steps), 1 / tracks.fps)
     if capture_fps is None or not len(steps):
-        return times
+        return times * tracks.fps * int(tracks.meta.get("stride", 1)) if tracks.meta.get("assumed_rate") else times
     usual = np.quantile(steps, 0.5, method="lower")
     step = steps[np.abs(steps - usual) <= usual / 4].mean()  # stamps may be rounded to milliseconds
     return times / step * int(tracks.meta.get("stride", 1)) / capture_fps

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import collections
 import itertools
+import math
 import os
 import re
 import statistics
@@ -138,7 +139,7 @@ def _first_twins(names: list[str]) -> list[str]:
 def places_of(stems: list[str]) -> tuple[list[int], str]:
     """Where images belong by the numbers in their names, counted from the first; and the missing numbers, as text.
 
-    Without such numbers, or where most of them are missing, the images simply follow one another.
+    Without such numbers, or if most are missing or they may be a clock, the images simply follow one another.
     """
     decimals = decimal_parts(stems)
     keys = list(map(decimal_key, decimals)) if decimals else [natural_key(stem)[0] for stem in stems]
@@ -153,8 +154,21 @@ def places_of(stems: list[str]) -> tuple[list[int], str]:
     step = statistics.mode(steps)
     if step <= 0 or min(steps) < 0 or sum(steps) >= 2 * len(steps) * step or any(other % step for other in steps):
         return plain
+    if skips_like_a_clock(list(map(int, numbers))):
+        return plain
     places = [int((number - numbers[0]) // step) for number in numbers]
     return places, some([numbers[0] + place * step for place in sorted(set(range(places[-1])) - set(places))], 5)
+
+
+def skips_like_a_clock(numbers: list[int]) -> bool:
+    """Whether rising numbers leave out 60 to 99 in some pair of their digits, as 170450 and 170500 do."""
+    step = math.gcd(*(number - numbers[0] for number in numbers))
+    return any(
+        numbers[0] // unit < numbers[-1] // unit
+        and math.gcd(step, unit) <= 0.4 * unit  # a counter with steps of 50 leaves them out too
+        and all(number % unit < 0.6 * unit for number in numbers)
+        for unit in (10**2, 10**4, 10**6)
+    )
 
 
 def _once(folder: Path, names: list[str]) -> list[str]:

@@ -11,12 +11,15 @@ like a series of cuts. A cut must also persist one frame further on both sides, 
 Frames that repeat the one before do not count: webcams in dim light and drawn animation store each picture several
 times, and between those nothing would be usual. Dissolves and fades are not reported.
 
+A longer flash, darkness or a covered lens does look like cuts. They do not count if the view from before returns, and
+the frames between are an *interruption*.
+
 Black bars are alike in all shots, so two frames are compared inside the bars that either of them has.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 import cv2
 import numpy as np
@@ -30,6 +33,11 @@ FULL_COLOUR = 0.15  # a colour change this far above the usual one gets full wei
 SUSPECT = 0.2  # pairs with less structural change are never cuts
 REPEATED = 0.5  # mean difference in grey levels below which a frame repeats the one before
 NOISE = 9.0  # variance in squared grey levels below which an area counts as flat
+ABRUPT = 0.4  # structural change after which the return of the view is awaited
+SAME_VIEW = 0.35  # score below which it has returned
+MAX_BRIEF_FRAMES = 6  # that may show something else meanwhile; more are a shot. Blank frames do not count
+BLANK = 4.0, 0.35  # contrast below which a frame is blank: in grey levels, and as a share of the recent contrast
+CLEAR, FADING = 0.7, 0.98  # share of the recent contrast that a view must have, and how that decays per frame
 
 
 class CutDetector:
@@ -49,6 +57,7 @@ class CutDetector:
         self._thumbnails: list[_Frame] = []  # of the last two frames
         self._step: list[tuple[float, float]] = []  # (structure, colour) between frames t - 1 and t
         self._skip: list[tuple[float, float]] = []  # the same between frames t - 2 and t
+        self._returns = _ReturnFinder(self._compare)
 
     def add(self, frame: np.ndarray) -> None:
         """Add the next frame, uint8 [H, W, 3] RGB. All frames must have the same size."""
@@ -56,6 +65,7 @@ class CutDetector:
         before = self._thumbnails
         self._count += 1
         if before and _repeats(*before[-1].beside(now)):
+            self._returns.add(now, [*self._step[-NEIGHBOURS:], (0.0, 0.0)])
             return
         self._at.append(self._count - 1)
         step = self._compare(before[-1], now) if before else (0.0, 0.0)
@@ -63,6 +73,7 @@ class CutDetector:
         self._skip.append(self._compare(before[0], now) if suspect and len(before) == 2 else step)
         self._step.append(step)
         self._thumbnails = [*before[-1:], now]
+        self._returns.add(now, self._step[-NEIGHBOURS - 1 :])
 
     def scores(self) -> np.ndarray:
         """How likely each frame so far starts a new shot, float64 [T], 0..1."""
@@ -78,14 +89,20 @@ class CutDetector:
                 change = np.minimum(change, skip[t + 1])
             around = [s for s in range(max(1, t - NEIGHBOURS), min(count, t + NEIGHBOURS + 1)) if s != t]
             usual = np.median(step[around], axis=0) if around else np.zeros(2)
-            structure = (change[0] - usual[0]) / max(1 - usual[0], 1e-6)
-            colour = (change[1] - usual[1]) / FULL_COLOUR
-            scores[self._at[t]] = np.clip(structure, 0, 1) * (1 + np.clip(colour, 0, 1)) / 2
+            scores[self._at[t]] = _score(change, usual)
         return scores
 
     def cuts(self, threshold: float) -> list[int]:
         """The first frames of new shots so far (never 0): every suspicious one at threshold 0, none at 1."""
-        return [int(t) for t in np.flatnonzero(self.scores() > threshold)]
+        is_cut = self.scores() > threshold
+        for absence in self._returns.absences:
+            is_cut[absence.start : absence.stop + 1] = False
+        return np.flatnonzero(is_cut).tolist()
+
+    def interruptions(self, threshold: float) -> list[list[int]]:
+        """The first frame and the end of each absence of the view that would otherwise count as a cut."""
+        is_cut = self.scores() > threshold
+        return [[of.start, of.stop] for of in self._returns.absences if of and is_cut[of.start : of.stop + 1].any()]
 
     def _compare(self, first: _Frame, second: _Frame) -> tuple[float, float]:
         a, b = first.beside(second)
@@ -94,6 +111,47 @@ class CutDetector:
             structure = min(_structure(self._careful, a.grey, b.grey), _structure(self._careful, b.grey, a.grey))
         colour = 1.0 - float(np.minimum(a.histogram, b.histogram).sum())
         return structure, max(colour, 0.0)
+
+
+class _ReturnFinder:
+    """Remembers the last clear view while frames are blank or briefly show something else, and notices its return.
+
+    Attributes:
+        absences: the frames between each view and its return.
+    """
+
+    def __init__(self, compare: Callable[[_Frame, _Frame], tuple[float, float]]) -> None:
+        self.absences: list[range] = []
+        self._compare, self._t, self._contrast = compare, -1, 0.0
+        self._view: _Frame | None = None
+        self._since: int | None = None  # the frame from which the view is absent
+        self._tries, self._usual = 0, np.zeros(2)
+
+    def add(self, frame: _Frame, steps: list[tuple[float, float]]) -> None:
+        """Add the next frame, with the latest changes between frames. The last of them leads to it."""
+        self._t += 1
+        is_blank = frame.contrast < min(BLANK[0], BLANK[1] * self._contrast)
+        if self._since is None and (is_blank or steps[-1][0] >= ABRUPT):
+            self._since, self._tries, self._usual = self._t, 0, np.median(steps[:-1] or [(0, 0)], axis=0)
+        if is_blank:
+            return
+        if self._since is not None and self._view:
+            self._tries += 1
+            if self._t > self._since and _score(self._compare(self._view, frame), self._usual) < SAME_VIEW:
+                self.absences.append(range(self._since, self._t))
+            elif self._tries <= MAX_BRIEF_FRAMES:
+                return
+            self._since, self._contrast = None, 0.0
+        self._contrast = max(frame.contrast, FADING * self._contrast)
+        if frame.contrast >= CLEAR * self._contrast:
+            self._view = frame
+
+
+def _score(change: Sequence[float], usual: Sequence[float]) -> float:
+    """How likely a change of structure and colour is a cut, 0..1."""
+    structure = (change[0] - usual[0]) / max(1 - usual[0], 1e-6)
+    colour = (change[1] - usual[1]) / FULL_COLOUR
+    return float(np.clip(structure, 0, 1) * (1 + np.clip(colour, 0, 1)) / 2)
 
 
 def find_cuts(frames: np.ndarray, threshold: float) -> list[int]:
@@ -111,6 +169,8 @@ class _Frame:
         self._small = np.array(_halved(frame, 2 * np.array(_thumbnail_size(frame))))
         self._box = picture_of(self._small[None], self._small.shape[:2])
         self._thumbnails = {(): _Thumbnail(self._small, _thumbnail_size(frame))}
+        grey = self._thumbnails[()].grey.astype(np.float32)
+        self.contrast = float(np.abs(grey - _blur(grey)).mean())  # in grey levels
 
     def beside(self, other: _Frame) -> tuple[_Thumbnail, _Thumbnail]:
         """Thumbnails of the same part of both frames."""

@@ -161,7 +161,7 @@ def _described(
     cuts = seen.cuts if seen else []
     if cuts and options.on_cut == "warn":
         notes = [*notes, *cut_notes(cuts)]
-    repeats = seen.repeats.repeats() if seen and entry.clock != "none" else []
+    repeats, is_converted = seen.repeats.repeats() if seen and entry.clock != "none" else ([], False)
     height, width = working_size(*original, options)
     return VideoMeta(
         name=entry.name,
@@ -182,7 +182,7 @@ def _described(
         clock=entry.clock,
         title=entry.title,
         repeats=[options.start + t * options.stride for t in repeats],
-        converted_rate=bool(seen and repeats and seen.repeats.is_converted(repeats)),
+        converted_rate=is_converted,
     )
 
 

@@ -48,6 +48,7 @@ class Chapter(NamedTuple):
     times: list[float]  # of its frames, in seconds from the first
     notes: list[str]
     restarts: int  # of its clock
+    first_time: float  # of its first frame in the file, whose sound may begin earlier
 
     @property
     def seconds(self) -> float:
@@ -72,7 +73,7 @@ def _chapter(path: Path) -> Chapter:
     notes = damage(log, dataclasses.replace(stream, duration=own_seconds), times, FramesOptions())
     notes += gap_notes(stream, times, FramesOptions())
     named = [f"{shown(path.name)}: {one}" for one in notes]
-    return Chapter(stream, index, [time - times[0] for time in times], named, log.restarts)
+    return Chapter(stream, index, [time - times[0] for time in times], named, log.restarts, times[0])
 
 
 def may_overlap(entry: Entry) -> bool:

@@ -23,6 +23,7 @@ from everypoint.data.video.sources.archives.reading import open_pictures
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.series import suspected_series
 from everypoint.data.video.sources.tapvid import load_item
+from everypoint.data.video.timing.name_clocks import clock_in
 from everypoint.data.video.timing.photos import photos_in
 from everypoint.errors import InputError, some
 
@@ -110,7 +111,9 @@ class _Images(_Decoded):
         self.notes += photos.notes
         if depth := depth_twins(entry.path if entry.path.is_dir() else entry.path.parent):
             self.notes.append(f"grey images beside its frames are taken for depth, not tracked: {shown(some(depth))}")
-        if entry.clock == "auto" and not photos.timed_by and (count := suspected_series([file.stem for file in files])):
+        stems = [file.stem for file in files]
+        count = suspected_series(stems) if entry.clock == "auto" and not photos.timed_by else 0
+        if count and not ((clock := clock_in(stems, "names")) and clock.resolution <= 1):  # such as 17-04-50
             why = f"their names may form {count} series, such as cameras or channels"
             cure = "put each series into a folder of its own; if they are one video, set frames.clock to none"
             raise InputError(f"the images of {entry.name} are ambiguous", why, cure)

@@ -128,7 +128,7 @@ def _as_shown(samples: np.ndarray, page: Any, name: str) -> np.ndarray:
 
 
 def _has_alpha(page: Any) -> bool:
-    """Whether a page has transparency. In a plane of its own, tifffile declares any fourth channel as straight alpha."""
+    """Whether a page has transparency. tifffile declares any fourth plane as straight alpha, so that is a channel."""
     is_channel = page.extrasamples[:1] == (_UNSPECIFIED,) or (page.extrasamples == (_STRAIGHT,) and page.shaped[0] > 1)
     return not is_channel and (bool(page.extrasamples) or page.samplesperpixel == 4)
 

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from everypoint.data.video.decoding import tiff
 from everypoint.data.video.paths import TIFF_SUFFIXES, VIDEO_SUFFIXES, in_order, names_in, shown
-from everypoint.data.video.timing.name_clocks import clock_in
+from everypoint.data.video.timing.name_clocks import clock_in, likely_order
 from everypoint.errors import InputError, some
 
 MAX_FILES = 10_000  # of one recording
@@ -86,7 +86,8 @@ def in_sequence(files: Sequence[Path]) -> list[Path]:
         return sorted(ordered, key=lambda file: chapter_of(file) or ("", 0))
     if len(files) > 1 and (clock := clock_in([file.stem for file in ordered])):
         return [ordered[index] for index in sorted(range(len(files)), key=clock.seconds.__getitem__)]
-    return ordered
+    likely = len(files) > 1 and likely_order([file.stem for file in ordered])
+    return [ordered[index] for index in likely[0]] if likely else ordered
 
 
 def advise_joining(videos: Iterable[Path]) -> None:

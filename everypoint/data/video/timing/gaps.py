@@ -70,7 +70,7 @@ def _clock_readings(before: Stream, after: Stream, seconds: float, clock: str) -
         (before_at, after_at), slack, leap = named.seconds, max(CLOCK_SLACK_SECONDS, named.resolution), step - seconds
         if abs(abs(leap) - HOUR_SECONDS) <= slack and is_change_of_clocks(named.origin, before_at, after_at, leap):
             step -= HOUR_SECONDS if leap > 0 else -HOUR_SECONDS  # daylight saving time has begun or ended
-        yield _Reading("names", step, slack, named.doubt if clock == "auto" else "")
+        yield _Reading("names", step, slack, named.doubt)
     if clock in ("auto", "exif") and before.created and after.created and (step := after.created - before.created) > 0:
         if abs(step - (after.duration or 0)) < CLOCK_SLACK_SECONDS:  # phones note the end of a video, not its start
             step = seconds

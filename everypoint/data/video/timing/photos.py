@@ -17,7 +17,7 @@ import numpy as np
 from everypoint.data.video.paths import image_files, places_of, shown
 from everypoint.data.video.timing.exif import exif_clock
 from everypoint.data.video.timing.intervals import true_times, without_summer_time
-from everypoint.data.video.timing.name_clocks import Clock, clock_in
+from everypoint.data.video.timing.name_clocks import Clock, clock_in, likely_order
 from everypoint.errors import InputError
 
 MAX_LOST_AT_WRAP = 100  # photos that may be missing where a counter starts again
@@ -68,13 +68,17 @@ def in_time(files: list[Path], clock: str = "auto") -> Photos:
     named = named if named and len(set(named.seconds)) > 1 else None
     named, taken = (found and _steadied(found, counter) for found in (named, taken))
     source, timed_by = (taken, EXIF) if taken else (named, NAMES)
+    if source is None and clock == "auto" and (likely := likely_order(stems)):
+        why = f"its names seem to be times, so {shown(files[likely[0][0]].name)} is the first photo"
+        cure = f"set frames.clock to {likely[1]} if they are, or to none to read them by their numbers"
+        return Photos([files[index] for index in likely[0]], list(range(len(files))), notes=[*notes, f"{why}; {cure}"])
     if source is None:
         return _counted(files, counter, notes)
     if clock == "auto" and (conflict := _reversal(files, counter, source, timed_by)):
         return _counted(files, counter, notes)._replace(conflict=conflict)
     order = sorted(counter.order, key=source.seconds.__getitem__)
     photos = _timed(files, order, counter.numbers, source, timed_by, notes, clock)
-    return photos._replace(conflict=source.doubt or _drift(files, named, taken)) if clock == "auto" else photos
+    return photos._replace(conflict=source.doubt or (_drift(files, named, taken) if clock == "auto" else ""))
 
 
 def _capture_times(files: list[Path], clock: str) -> tuple[Clock | None, list[str]]:

@@ -16,19 +16,25 @@ from everypoint.base.artifacts.rates import steady_rate
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.video.decoding.colours import BT709, Colours
 from everypoint.data.video.decoding.ffmpeg import Stream, header_of
+from everypoint.data.video.decoding.joined import JoinedVideo
 from everypoint.data.video.decoding.stills import is_stills
+from everypoint.data.video.lazy import options_of
 from everypoint.data.video.paths import shown
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.writing.muxing import WITH_ALPHA, Format, Playback, encode, h264, live_h264
-from everypoint.data.video.writing.sound import Sound, sound_during
+from everypoint.data.video.writing.sound import Sound, joined_sound, sound_during
 from everypoint.errors import InputError
 
 CRF = 19  # of H.264, in videos that show a result
 
 
 def sound_of(entry: Entry | None, meta: VideoMeta) -> Sound | None:
-    """What is heard during the frames in use; None if the source is silent, gone, or in several files."""
-    return None if entry and entry.further else sound_during(_stream_of(entry), meta)
+    """What is heard during the frames in use; None if the source is silent or gone."""
+    if (stream := _stream_of(entry)) and entry and entry.further:
+        with contextlib.suppress(InputError, OSError):
+            return joined_sound(JoinedVideo(entry, options_of(meta, None)))
+        return None
+    return sound_during(stream, meta)
 
 
 def colours_of(entry: Entry | None) -> Colours:
@@ -84,7 +90,7 @@ def write_as_played(
     if "playback_fps" in recorded:
         playback = playback._replace(fps=recorded["playback_fps"] / recorded.get("stride", 1))
     elif len(times := recorded.get("times", ())) > 1:
-        end = sound.seconds if sound else times[-1] + np.median(np.diff(times))
+        end = sum(piece.seconds for piece in sound) if sound else times[-1] + np.median(np.diff(times))
         bounds = [*times, end]
         playback = playback._replace(fps=steady_rate(bounds), is_uneven=True)
     shape, frames = _peek(frames, path)

@@ -13,12 +13,11 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from everypoint.data.video.decoding.colours import BT709, Colours
-from everypoint.data.video.writing.sound import Sound, samples_of
+from everypoint.data.video.writing.sound import SAMPLE_RATE, Sound, samples_of
 from everypoint.errors import ResourceError
 
 TICK = Fraction(1, 60_000)  # seconds; exact for milliseconds and the usual rates, and MP4 can hold a frame for 9 hours
 MIN_FRAME_SECONDS = Fraction(1, 1000)  # WebM counts milliseconds, and two frames must not share one
-SAMPLE_RATE = 48000
 _EXACT = 0x4 | 0x2000 | 0x40000 | 0x80000  # the scaler's flags bicubic, full_chroma_int, accurate_rnd and bitexact
 _BT709_MATRIX, _LIMITED_RANGE = 1, 1
 

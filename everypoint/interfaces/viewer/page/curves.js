@@ -3,7 +3,7 @@
 import { across, fresh, scrub } from "./timeline.js";
 
 const OF_A_POINT = ["speed", "acceleration", "travelled", "x", "y", "vx", "vy", "ax", "ay"];
-const UNITS = [["s2", "s²"], [" deg", "°"], ["um", "µm"]];
+const UNITS = [["s2", "s²"], ["frame2", "frame²"], [" deg", "°"], ["um", "µm"]];
 
 const $ = (id) => document.getElementById(id);
 
@@ -35,7 +35,7 @@ export class Curves {
     const wanted = [...this.lines.values()];
     if (wanted.length !== root.children.length || wanted.some((line, k) => line !== root.children[k])) root.replaceChildren(...wanted);
     $("smoothing").hidden = !wanted.length;
-    const assumed = study.assumed ? "The frame rate is only assumed: click to enter it. " : "";
+    const assumed = study.assumed ? "The frame rate is unknown: click to enter it. " : "";
     $("smoothing").classList.toggle("warn", Boolean(assumed));
     $("smoothing").textContent = study.smoothing ? `${assumed}${study.smoothing}; ± one standard deviation` : "Measuring …";
     for (const [curve, line] of this.lines) {

@@ -96,7 +96,7 @@ def test_a_time_lapse_is_played_like_other_images(tmp_path):
 
 @pytest.mark.slow_repeats
 @pytest.mark.parametrize("kind", ["array", "print", "damaged", "mjpeg"])
-def test_an_assumed_rate_is_never_silent(tmp_path, caplog, kind):
+def test_without_a_rate_speeds_are_per_frame(tmp_path, caplog, kind):
     if kind == "array":
         assert not read_array(FRAMES, AS_IS, float("25"))[1].assumed_rate
         meta = read_array(FRAMES, AS_IS, STILL_FPS)[1]
@@ -108,14 +108,16 @@ def test_an_assumed_rate_is_never_silent(tmp_path, caplog, kind):
     tracks = gliding(meta, (3, 4))
     assert tracks.measure(capture_fps=10).speed("0").value[0] == pytest.approx(50)
     assert not caplog.text
-    assert tracks.measure().speed("0").unit == "px/s"
-    assert "assumed 25 frames per second; set capture_fps" in caplog.text
+    speed, measures = tracks.measure().speed("0"), tracks.measure()
+    assert (speed.value[0], speed.unit, measures.point("0")["ax"].unit) == (pytest.approx(5), "px/frame", "px/frame2")
+    assert np.isnan(measures.time).all()
+    assert "speeds are per frame; set capture_fps" in caplog.text
 
 
 def test_the_run_and_the_table_tell_of_an_assumed_rate(tmp_path):
     entry, table = stack(tmp_path / "a.tif", ""), tmp_path / "a/measure/draft/measures.csv"
     gliding(read_frames(entry, FramesOptions(start=4))[1], (1, 1)).save(tmp_path / "tracks.npz")
-    for options, base, notes in (({}, "assumed 25 frames per second", 1), ({"capture_fps": 5}, "capture_fps", 0)):
+    for options, base, notes in (({}, "frames", 1), ({"capture_fps": 5}, "capture_fps", 0)):
         measure.run(tracks=str(tmp_path / "tracks.npz"), entry=entry, options=options, output=str(table))
         rows = pd.read_csv(table)
         assert (set(rows.time_base), len(notes_of(tmp_path / "a"))) == ({base}, notes)

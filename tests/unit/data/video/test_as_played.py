@@ -7,6 +7,7 @@ from everypoint.config.sections import FramesOptions
 from everypoint.data.video.decoding.decode import read_frames
 from everypoint.data.video.reader import Reader
 from everypoint.data.video.sources.discover import only_entry
+from everypoint.data.video.sources.recording import joined_entry
 from everypoint.data.video.writing.encode import write_as_played, write_like_source
 from tests.unit.data.video.clips import encode, run
 from tests.unit.data.video.player import play
@@ -66,6 +67,15 @@ def test_joined_recordings_have_no_sound_that_is_out_of_step(tmp_path):
     path = run(tmp_path / "a.ts", *PICTURE, *BEEP)
     path.write_bytes(2 * path.read_bytes())
     assert copied(path).beeps == pytest.approx([0.5], abs=0.02)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("start", "beeps"), [(0, [0.5, 2.5]), (10, [0.1, 2.1]), (30, [1.3])])
+def test_a_recording_in_several_files_keeps_its_sound_even_after_a_silent_one(tmp_path, start, beeps):
+    sounds = (*BEEP, "-t", "1"), (), BEEP
+    entry = joined_entry([run(tmp_path / f"{n}.mp4", *PICTURE, *sound) for n, sound in enumerate(sounds)])
+    write_like_source(tmp_path / "copy.mp4", *read_frames(entry, FramesOptions(start=start)), entry)
+    assert play(tmp_path / "copy.mp4").beeps == pytest.approx(beeps, abs=0.02)
 
 
 def hdr(path, colours, transfer, white_nits=203):

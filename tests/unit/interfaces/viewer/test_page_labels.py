@@ -147,7 +147,7 @@ def test_wide_pixels_are_shown_wide_and_an_assumed_rate_is_named(visit, moving, 
     x, y = map(float, re.findall(r"\d+\.\d", page.locator("#chosen p", has_text="point-1").inner_text()))
     assert (x, y) == pytest.approx((20, 34), abs=0.3)  # the pointer is on whole pixels of the screen
     page.click("#measure")
-    expect(page.locator("#smoothing")).to_contain_text("The frame rate is only assumed")
+    expect(page.locator("#smoothing")).to_contain_text("The frame rate is unknown")
 
 
 @pytest.mark.slow

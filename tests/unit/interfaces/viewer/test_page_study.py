@@ -1,4 +1,4 @@
-"""Bodies, the scale, curves and surfaces in a real browser. Every point moves to the right at 50 px/s."""
+"""Bodies, the scale, curves and surfaces in a real browser. Every point moves to the right by 2 px per frame."""
 
 import re
 
@@ -56,13 +56,13 @@ def test_from_body_parts_to_speeds_labels_and_the_next_video(visit, tmp_path, mo
         choose(page, *rows)
         page.click("#measure")
     expect(page.locator("#left")).to_be_empty()
-    values = [re.compile(r"^2\.5 cm/s"), re.compile("^90°")]
+    values = [re.compile(r"^0\.1 cm/frame"), re.compile("^90°")]
     expect(page.locator("#curves output")).to_have_text(values)
     curve = page.locator("#curves canvas").first
     curve.click(position={"x": curve.bounding_box()["width"] - 8, "y": 20})
     expect(page.locator("#number")).to_have_text("11 / 11")
     table = pd.read_csv(download(page, "measures"))
-    assert table[["speed_cm_s", "angle_deg"]].mean().tolist() == pytest.approx([2.5, 90], rel=1e-3)
+    assert table[["speed_cm_frame", "angle_deg"]].mean().tolist() == pytest.approx([0.1, 90], rel=1e-3)
 
     (tmp_path / "config.yaml").write_text("scorer: Ann\n")
     page.click("#export")
@@ -124,6 +124,6 @@ def test_a_track_of_a_preset_is_measured_and_a_wrong_scale_is_refused(visit, tmp
     expect(page.locator("#message")).to_contain_text("less than a pixel")
     page.mouse.click(*at(page, 32, 24))
     page.click("#measure")
-    expect(page.locator("#curves output")).to_have_text("50 px/s")
+    expect(page.locator("#curves output")).to_have_text("2 px/frame")
     page.get_by_label("Remove this curve").click()
     expect(page.locator("#curves output")).to_have_count(0)

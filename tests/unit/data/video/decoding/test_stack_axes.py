@@ -187,7 +187,10 @@ def test_a_video_with_a_clean_aperture_has_the_size_of_its_crop(tmp_path, size):
     frames = np.full((3, 240, 320, 3), 90, np.uint8)
     frames[:, 58:62, 78:82] = 255
     path = encode(tmp_path / "a.mov", frames, "-c:v", "libx264", "-crf", "5", "-pix_fmt", "yuv420p")
-    data, aperture = bytearray(path.read_bytes()), struct.pack(">I4s8i", 40, b"clap", size[1], 1, size[0], 1, 0, 1, 0, 1)
+    data, aperture = (
+        bytearray(path.read_bytes()),
+        struct.pack(">I4s8i", 40, b"clap", size[1], 1, size[0], 1, 0, 1, 0, 1),
+    )
     at = data.rindex(b"moov") - 4
     for name in (b"moov", b"trak", b"mdia", b"minf", b"stbl", b"stsd", b"avc1"):  # each box around the new one grows
         at = data.index(name, at) - 4

@@ -77,10 +77,14 @@ def test_a_conflict_withholds_times_and_speeds_until_an_option_decides(tmp_path)
     np.testing.assert_allclose(exact_tracks(path, shifts, "none").measure().speed("a").value, 60)
 
 
-def test_an_assumed_time_is_marked_in_every_table(tmp_path):
-    tifffile.imwrite(tmp_path / "a.tif", panning(range(6)))
-    for rows in rows_of(exact_tracks(tmp_path / "a.tif", range(6)), tmp_path):
-        assert {row["time_base"] for row in rows} == {"assumed 25 frames per second"}
+def test_numbered_images_have_speeds_per_frame_of_their_source(tmp_path):
+    (folder := tmp_path / "frames").mkdir()
+    numbers = [t for t in range(12) if t != 5]
+    for t, image in zip(numbers, panning(numbers), strict=True):
+        cv2.imwrite(str(folder / f"{t:04d}.png"), image)
+    positions, measures = rows_of(exact_tracks(folder, numbers), tmp_path)
+    assert {row["time_base"] for row in positions} == {"assumed 25 frames per second"}
+    assert {(row["time_s"], row["time_base"], row["speed_px_frame"]) for row in measures} == {("", "frames", "1")}
 
 
 @pytest.mark.slow
@@ -130,6 +134,35 @@ def test_repeats_in_place_of_lost_pictures_keep_the_times_of_the_others(tmp_path
 def test_real_rest_is_no_repeat(tmp_path, shifts):
     tracks = exact_tracks(encode(tmp_path / "a.mp4", panning(shifts), *H264, fps="30"), shifts)
     np.testing.assert_allclose(tracks.times, np.arange(len(shifts)) / 30, atol=1e-6)
+
+
+@pytest.mark.slow_repeats
+@pytest.mark.parametrize("scene", [rolling, panning])
+@pytest.mark.parametrize(
+    ("steps", "noise"),
+    [
+        (([3] * 6 + [0] * 4) * 4, 2),
+        (([3] * 6 + [0] * 2) * 4, 0),
+        (([3] + [0] * 3) * 8, 0),
+        ([3, 3, 3, 0, 3, 3, 3, 3, 3, 3, 3, 3, 3, 0, 3, 3, 0, *[3] * 15, 0, 3, 3], 0),
+        ([3, 2, 1, 0, 0, 0, 8, 5, 3] * 3, 0),
+    ],
+    ids=["long", "short", "ticking", "single frames", "flicks"],
+)
+def test_a_real_pause_is_no_repeat(tmp_path, scene, steps, noise):
+    frames = scene(shifts := np.cumsum(steps)) + np.random.default_rng(0).normal(0, noise, (len(steps), 96, 160, 3))
+    video = encode(tmp_path / "a.mp4", frames.clip(0, 255).astype(np.uint8), *H264, "-crf", "14", fps="30")
+    np.testing.assert_allclose(exact_tracks(video, shifts).times, np.arange(len(steps)) / 30, atol=1e-6)
+
+
+@pytest.mark.parametrize("has_fresh_noise", [True, False])
+def test_the_noise_of_the_camera_tells_a_regular_pause_from_a_conversion(tmp_path, has_fresh_noise):
+    pictures = np.floor(np.arange(30) * 0.8).astype(int)
+    noise = np.random.default_rng(0).integers(0, 6, (30, 96, 160, 3), np.uint8)
+    frames = np.minimum(rolling(3 * pictures), 250) + (noise if has_fresh_noise else noise[pictures])
+    assert len(exact_tracks(encode(tmp_path / "a.mkv", frames), pictures).meta.get("repeats", ())) == 6 * (
+        not has_fresh_noise
+    )
 
 
 @pytest.mark.parametrize("suffix", ["tif", "btf", "tf2", "tf8"])

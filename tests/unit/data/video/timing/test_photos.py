@@ -114,9 +114,10 @@ def test_clocks_in_names_give_the_true_order_and_times_or_a_message(scheme):
             continue
         silent += 1
         assert stems_of(photos) == stems
-        counts_from_zero = all(stem.endswith(f"_{t:06d}") for t, stem in enumerate(stems))  # its rate is then assumed
-        assert photos.times == (None if counts_from_zero else pytest.approx(seconds, abs=resolution)), stems
-    assert silent >= (3 if scheme in DATE_ORDERS else 18)
+        times = photos.times or read(stems, "names").times  # a few may be counters
+        assert times == pytest.approx(seconds, abs=resolution), stems
+        silent -= not photos.times
+    assert silent >= (3 if scheme in DATE_ORDERS else 15)
 
 
 @pytest.mark.slow_repeats
@@ -143,6 +144,12 @@ def test_counters_give_the_true_order_and_exif_the_true_times(tmp_path, scheme):
         [f"{n:04d}" for n in range(0, 400, 10)],
         [f"{n:06d}" for n in (10, 50, 120, 135, 301)],
         [f"2024-05-03_{n:06d}" for n in range(70)],
+        [f"2024-05-03_{n:06d}" for n in range(120, 140)],
+        [f"2024-05-03_{n:04d}" for n in range(10, 60, 10)],
+        [f"{1714755890 + n}" for n in range(30)],
+        [f"codec_{n:02d}" for n in range(1, 20)],
+        [f"{k:02d}_{n:02d}" for k in range(1, 13) for n in (1, 2, 3)],
+        [f"{n:04d}" for n in (10, 50, 2300)],
         [f"20240503_{n:04d}" for n in range(1, 140)],
         [f"20240503_170400_{n:06d}" for n in range(0, 200, 5)],
         [f"IMG-20240503-WA{n:04d}" for n in range(5, 20)],
@@ -196,7 +203,9 @@ def test_the_start_of_a_session_is_no_time_of_its_photos():
 def test_times_without_a_date_may_pass_midnight():
     stems = [f"{at:%H%M%S}" for at in after(range(0, 200, 10), datetime.datetime(2024, 5, 3, 23, 58))]
     photos = read(stems)
-    assert (stems_of(photos), photos.times) == (stems, list(range(0, 200, 10)))
+    assert (stems_of(photos), photos.times) == (stems, None)
+    assert "235800.jpg is the first photo; set frames.clock to names" in photos.notes[0]
+    assert read(stems, "names")[2:] == (list(range(0, 200, 10)), "file names", [], "")
     assert stems_of(read(stems, "none")) == sorted(stems)
 
 
@@ -241,17 +250,41 @@ def test_summer_time_is_undone_and_a_pause_of_an_hour_stays(tmp_path, start, lea
     "scheme", ["%m%d_%H%M%S", "%m-%d_%H-%M", "%d.%m %H.%M.%S", "%b%d_%H%M", "%m%d%H%M", "cam_%m%d%H%M%S"]
 )
 @pytest.mark.parametrize("start", ["2024-05-03 21:10", "2024-05-31 21:10", "2024-12-31 21:10"])
-def test_names_without_a_year_have_true_times(scheme, start):
+def test_names_without_a_year_have_times_only_on_request(scheme, start):
     stems = [at.strftime(scheme) for at in after(1200 * np.arange(20), datetime.datetime.fromisoformat(start))]
     photos = read(stems)
+    assert (stems_of(photos), photos.places, photos.times) == (stems, list(range(20)), None)
+    photos = read(stems, "names")
     assert (stems_of(photos), photos.times, photos.conflict) == (stems, list(range(0, 24000, 1200)), "")
+
+
+@pytest.mark.parametrize(("scheme", "step"), [("%m%d_%H%M%S", 10), ("%H%M%S", 1), ("%d%H%M%S", 60), ("%y%m%d", 86400)])
+def test_digits_that_may_be_a_clock_leave_no_gaps(scheme, step):
+    photos = read([at.strftime(scheme) for at in after(step * np.arange(200))])
+    assert photos[1:] == (list(range(200)), None, "", [], "")
+
+
+@pytest.mark.parametrize("numbers", [[*range(1, 30), *range(31, 59)], [*range(90, 99), 101], [0, 50, 100, 200, 250]])
+def test_a_counter_keeps_its_gaps(numbers):
+    photos = read([f"IMG_{number:06d}" for number in numbers])
+    assert (photos.times, photos.places[-1] >= len(numbers)) == (None, True)
+
+
+def test_a_counter_stays_one_where_the_option_names_ignores_exif():
+    assert read([f"IMG_{number:04d}" for number in range(1201, 1240)], "names").times is None
+
+
+def test_a_date_with_times_from_midnight_on_is_no_counter():
+    stems = [f"{at:%Y%m%d_%H%M}" for at in after(21600 * np.arange(8), datetime.datetime(2024, 5, 3))]
+    assert read(stems).times == list(range(0, 8 * 21600, 21600))
 
 
 @pytest.mark.parametrize("scheme", ["%m%d", "%m-%d", "%d%m"])
 def test_daily_photos_without_a_year_have_no_gap_at_the_end_of_a_month(scheme):
     stems = [at.strftime(scheme) for at in after(86400 * np.arange(90), datetime.datetime(2024, 4, 20))]
     photos = read(stems)
-    assert (stems_of(photos), set(np.diff(photos.times))) == (stems, {86400})
+    assert (stems_of(photos), photos.places, photos.times) == (stems, list(range(90)), None)
+    assert set(np.diff(read(stems, "day-month" if scheme == "%d%m" else "month-day").times)) == {86400}
 
 
 def test_blanks_before_a_fraction_are_zeros(tmp_path):
