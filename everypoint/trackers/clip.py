@@ -39,7 +39,7 @@ from everypoint.trackers.quick.step_tracker import in_one_step
 from everypoint.trackers.quick.tracker import QuickTracker
 from everypoint.trackers.quick.video import CHAINING
 from everypoint.trackers.redetection.semantic.search import without_search
-from everypoint.trackers.shots import end_at_cuts
+from everypoint.trackers.shots import are_interrupted, bridged, end_at_cuts, occluded_in
 from everypoint.trackers.track_inputs import TrackInputs
 
 if TYPE_CHECKING:
@@ -77,6 +77,7 @@ class ClipTracker:
         unfinished: Path | None = None,
         keep: int = 0,
     ) -> None:
+        inputs = replace(inputs, frames=bridged(inputs.frames, meta.interruptions))
         self.meta, self.preset, self.name = meta, preset, name
         self._size, self._seed, self._unfinished, self._keep = preset.tracked_size(meta.size), seed, unfinished, keep
         self._inputs = replace(inputs, threads=threads, original_size=meta.original_size, cuts=tuple(meta.cuts))
@@ -147,9 +148,9 @@ class ClipTracker:
             parts.append(self._in_window(queries[free], range(len(self.frames))))
             occlude(parts[-1], queries[free], corrections_of(corrections, free))
         found = concatenate_tracks(parts).columns(np.argsort(np.append(columns, free))) if anchored else parts[0]
-        positions, visible, confidence, error = found
         pin(found, labels := with_queries(queries, corrections), range(len(self.frames)))
         end_at_cuts(found, labels, self.meta.cuts)
+        positions, visible, confidence, error = occluded_in(found, labels, self.meta.interruptions)
         if not np.isfinite(positions).all():
             raise TrainingError(f"preset {self.name} gave positions of {self.meta.name} that are not numbers")
         return Tracks(
@@ -180,7 +181,7 @@ class ClipTracker:
         cuts = [cut - frames.start for cut in self.meta.cuts if cut in frames[1:]]
         made = ClipTracker(
             self._inputs.of_frames(window(self.frames, frames), frames.start),
-            replace(self.meta, frames=len(frames), cuts=cuts),
+            replace(self.meta, frames=len(frames), cuts=cuts, interruptions=[]),
             self.preset,
             self.name,
             seed=self._seed,
@@ -247,7 +248,8 @@ class ClipTracker:
             GrowingPoints(group, free[[of is group for of in groups]], asked, corrections, self.in_original)
             for group in dict.fromkeys(groups)
         ]
-        return NearestFirst([*parts, anchored] if anchored else parts)
+        labels = with_queries(queries, corrections)
+        return NearestFirst([*parts, anchored] if anchored else parts, labels, self.meta.interruptions)
 
     @property
     def grows(self) -> bool:
@@ -286,6 +288,8 @@ class ClipTracker:
             self.prepare()
             whole = self.preparation.whole
             found = dense_tracks(whole.flows, whole.frames, frame, CHAINING, self._follow)
+        is_blank = are_interrupted(times := np.arange(len(self.frames)), self.meta.interruptions)
+        found.visible[(is_blank | is_blank[frame]) & (times != frame)] = False
         places = self.to_original(found.places)
         return Dense.of(frame, self.meta.original_size, places - places[frame], found.visible, self.made)
 

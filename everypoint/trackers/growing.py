@@ -10,11 +10,12 @@ from typing import Protocol
 
 import numpy as np
 
-from everypoint.base.artifacts.points import Corrections
+from everypoint.base.artifacts.points import NO_CORRECTIONS, Corrections
 from everypoint.base.track_arrays import TracksWithError, cut
 from everypoint.trackers.corrections import corrections_of, occlude
 from everypoint.trackers.preview import Piece
 from everypoint.trackers.quick.tracker import QuickTracker
+from everypoint.trackers.shots import occluded_in
 
 
 class Growing(Protocol):
@@ -28,10 +29,15 @@ class Growing(Protocol):
 
 
 class NearestFirst:
-    """Several growing tracks as one."""
+    """Several growing tracks as one. They have these ``labels``, and are occluded in the ``interruptions``."""
 
-    def __init__(self, parts: Sequence[Growing]) -> None:
-        self._parts = parts
+    def __init__(
+        self,
+        parts: Sequence[Growing],
+        labels: Corrections = NO_CORRECTIONS,
+        interruptions: Sequence[Sequence[int]] = (),
+    ) -> None:
+        self._parts, self._labels, self._interruptions = parts, labels, interruptions
 
     def distance(self, look: int, within: range) -> int | None:
         """See :class:`Growing`."""
@@ -40,7 +46,13 @@ class NearestFirst:
     def extend(self, look: int, within: range) -> list[Piece]:
         """See :class:`Growing`."""
         distances = self._distances(look, within)
-        return min(distances, key=distances.__getitem__).extend(look, within)
+        pieces = min(distances, key=distances.__getitem__).extend(look, within)
+        return list(map(self._occluded, pieces)) if self._interruptions else pieces
+
+    def _occluded(self, piece: Piece) -> Piece:
+        columns, first, tracks, rank = piece
+        labels = corrections_of(self._labels, columns)
+        return Piece(columns, first, occluded_in(tracks, labels, self._interruptions, first), rank)
 
     def _distances(self, look: int, within: range) -> dict[Growing, int]:
         return {part: away for part in self._parts if (away := part.distance(look, within)) is not None}

@@ -1,9 +1,13 @@
-"""The rule for cuts, which holds for every preset: a point is visible only in the shots in which it has a label."""
+"""The rule for cuts, which holds for every preset: a point is visible only in the shots in which it has a label.
+
+A flash, darkness or a covered lens ends no shot if the view returns. Points are occluded during such an interruption.
+"""
 
 from __future__ import annotations
 
 from collections import deque
 from collections.abc import Sequence
+from typing import Any
 
 import cv2
 import numpy as np
@@ -11,6 +15,7 @@ import numpy as np
 from everypoint.base.artifacts.points import Corrections
 from everypoint.base.track_arrays import TracksWithError
 from everypoint.data.video.decoding.cuts import NEIGHBOURS, find_cuts
+from everypoint.data.video.views import picked
 
 SMALL_SIZE = (256, 192)  # width and height at which the frames of a stream are compared
 MIN_CUT_LEVELS = 12.0  # mean difference of two frames, below which the detector is not asked
@@ -35,6 +40,42 @@ def end_at_cuts(found: TracksWithError, labels: Corrections, cuts: Sequence[int]
     has_label[shots, labels.column[labels.visible]] = True
     beyond = ~has_label[np.searchsorted(cuts, first + np.arange(frames), "right")]
     found.visible[beyond], found.confidence[beyond], found.error[beyond] = False, 0, np.nan
+
+
+def bridged(frames: Any, interruptions: Sequence[Sequence[int]]) -> Any:
+    """Frames uint8 [T, H, W, 3] that show the last picture before each interruption until it ends.
+
+    Flows and templates would drift in a blank frame, and many points would not be found again.
+    """
+    numbers = np.arange(len(frames))
+    for first, end in interruptions:
+        numbers[first:end] = first - 1
+    if not interruptions:
+        return frames
+    return frames[numbers] if isinstance(frames, np.ndarray) else picked(frames, numbers.tolist())
+
+
+def are_interrupted(frames: np.ndarray, interruptions: Sequence[Sequence[int]]) -> np.ndarray:
+    """Which of these frame numbers lie in an interruption."""
+    return np.searchsorted(np.ravel(interruptions), frames, "right") % 2 == 1
+
+
+def occluded_in(
+    found: TracksWithError, labels: Corrections, interruptions: Sequence[Sequence[int]], first: int = 0
+) -> TracksWithError:
+    """Tracks that are occluded in the interruptions, but for their labels. The arguments are as in :func:`end_at_cuts`.
+
+    A point without a label outside of them has followed a picture that was not shown, so it is occluded throughout.
+    """
+    if not interruptions:
+        return found
+    times, columns = labels.places[labels.visible, 0].astype(int), labels.column[labels.visible]
+    has_label = np.isin(np.arange(found.visible.shape[1]), columns[~are_interrupted(times, interruptions)])
+    is_lost = are_interrupted(first + np.arange(len(found.visible)), interruptions)[:, None] | ~has_label
+    is_inside = (first <= times) & (times < first + len(is_lost))
+    is_lost[times[is_inside] - first, columns[is_inside]] = False
+    confidence, error = np.where(is_lost, 0, found.confidence), np.where(is_lost, np.nan, found.error)
+    return TracksWithError(found.tracks, found.visible & ~is_lost, confidence, error)
 
 
 class LiveShots:

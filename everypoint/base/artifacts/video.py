@@ -16,13 +16,13 @@ import numpy as np
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import sha256_of
-from everypoint.errors import ArtifactError
+from everypoint.errors import ArtifactError, some
 
 SAME_TIME = 0.002  # s; some containers count in milliseconds
 
 EXTRACTED = "frames.json"  # describes a frames.npy that was written apart from video.json
 _HASH = "frames_sha256"
-_OPTIONAL = {"clock": "auto", "timed_by": "", "files": [], "file_starts": [], "title": ""}
+_OPTIONAL = {"clock": "auto", "timed_by": "", "files": [], "file_starts": [], "title": "", "interruptions": []}
 _OF_CAPTURE = {"slowdown": 1.0, "repeats": [], "converted_rate": False, "time_conflict": ""}  # see .times
 
 
@@ -67,6 +67,7 @@ class VideoMeta:
     repeats: list[int] = field(default_factory=list)  # frames of the source that show the picture before them again
     converted_rate: bool = False  # these were inserted to raise the rate, and replace no lost pictures
     time_conflict: str = ""  # why the times of capture are unknown, and which option decides
+    interruptions: list[list[int]] = field(default_factory=list)  # first frame and end of each flash, darkness or cover
 
     def as_json(self) -> dict[str, Any]:
         """Its fields, without the optional ones that are unset, so that the keys of stored results stay the same."""
@@ -131,6 +132,12 @@ class VideoMeta:
 def cut_notes(cuts: list[int]) -> list[str]:
     """The warning about cuts, if there are any."""
     return [f"shot cuts at frames {cuts}: points cannot be followed across them; see on_cut"] if cuts else []
+
+
+def interruption_notes(interruptions: list[list[int]]) -> list[str]:
+    """The warning about frames in which the view is absent, if there are any."""
+    spans = some([f"{first} to {end - 1}" for first, end in interruptions], 5)
+    return [f"the view is interrupted in frames {spans}; points are occluded there, and go on"] if interruptions else []
 
 
 Read = Callable[[Callable[[np.ndarray], None]], VideoMeta]

@@ -27,7 +27,7 @@ from everypoint.trackers.corrections import with_queries
 from everypoint.trackers.quick.step_tracker import StepTracker, in_one_step
 from everypoint.trackers.quick.video import KeyVideo
 from everypoint.trackers.redetection.semantic.search import without_search
-from everypoint.trackers.shots import end_at_cuts
+from everypoint.trackers.shots import end_at_cuts, occluded_in
 
 BLOCK_FRAMES = 32  # whose queries share flows and features
 GROUP_FRAMES = 4  # whose queries are tracked in one call
@@ -135,8 +135,8 @@ def _follower(tracker: ClipTracker, footage: Footage, block: range) -> FollowWit
             found = tracker.within(queries_to_index(shifted, meta.original_size, meta.size), own)
             found = found._replace(tracks=scale_index(found.tracks, meta.size, size))
         found = tracker.in_original(found)
-        end_at_cuts(found, with_queries(queries, NO_CORRECTIONS), meta.cuts, frames.start)
-        return found
+        end_at_cuts(found, labels := with_queries(queries, NO_CORRECTIONS), meta.cuts, frames.start)
+        return occluded_in(found, labels, meta.interruptions, frames.start)
 
     return follow
 

@@ -170,6 +170,7 @@ def _meta_of(video: VideoMeta, window: range) -> VideoMeta:
         start=video.start + window.start * video.stride,
         timestamps=video.timestamps[window.start : window.stop],
         cuts=[],
+        interruptions=[],
         warnings=[],
     )
 

@@ -34,7 +34,7 @@ SUSPECT = 0.2  # pairs with less structural change are never cuts
 REPEATED = 0.5  # mean difference in grey levels below which a frame repeats the one before
 NOISE = 9.0  # variance in squared grey levels below which an area counts as flat
 ABRUPT = 0.4  # structural change after which the return of the view is awaited
-SAME_VIEW = 0.35  # score below which it has returned
+SAME_VIEW = 0.5, 0.6  # score and structural change below which it has returned; two views may have the same colours
 MAX_BRIEF_FRAMES = 6  # that may show something else meanwhile; more are a shot. Blank frames do not count
 BLANK = 4.0, 0.35  # contrast below which a frame is blank: in grey levels, and as a share of the recent contrast
 CLEAR, FADING = 0.7, 0.98  # share of the recent contrast that a view must have, and how that decays per frame
@@ -100,9 +100,10 @@ class CutDetector:
         return np.flatnonzero(is_cut).tolist()
 
     def interruptions(self, threshold: float) -> list[list[int]]:
-        """The first frame and the end of each absence of the view that would otherwise count as a cut."""
+        """The first frame and the end of each absence of the view that turns blank abruptly or looks like a cut."""
         is_cut = self.scores() > threshold
-        return [[of.start, of.stop] for of in self._returns.absences if of and is_cut[of.start : of.stop + 1].any()]
+        absences = self._returns.absences.items()
+        return [[of.start, of.stop] for of, is_blank in absences if is_blank or is_cut[of.start : of.stop + 1].any()]
 
     def _compare(self, first: _Frame, second: _Frame) -> tuple[float, float]:
         a, b = first.beside(second)
@@ -117,34 +118,40 @@ class _ReturnFinder:
     """Remembers the last clear view while frames are blank or briefly show something else, and notices its return.
 
     Attributes:
-        absences: the frames between each view and its return.
+        absences: the frames between each view and its return, and whether one of them has turned blank abruptly.
     """
 
     def __init__(self, compare: Callable[[_Frame, _Frame], tuple[float, float]]) -> None:
-        self.absences: list[range] = []
+        self.absences: dict[range, bool] = {}
         self._compare, self._t, self._contrast = compare, -1, 0.0
         self._view: _Frame | None = None
         self._since: int | None = None  # the frame from which the view is absent
-        self._tries, self._usual = 0, np.zeros(2)
+        self._tries, self._usual, self._has_blanked = 0, np.zeros(2), False
 
     def add(self, frame: _Frame, steps: list[tuple[float, float]]) -> None:
         """Add the next frame, with the latest changes between frames. The last of them leads to it."""
         self._t += 1
         is_blank = frame.contrast < min(BLANK[0], BLANK[1] * self._contrast)
-        if self._since is None and (is_blank or steps[-1][0] >= ABRUPT):
+        is_abrupt = steps[-1][0] >= ABRUPT
+        if self._since is None and (is_blank or is_abrupt):
             self._since, self._tries, self._usual = self._t, 0, np.median(steps[:-1] or [(0, 0)], axis=0)
         if is_blank:
+            self._has_blanked |= is_abrupt
             return
         if self._since is not None and self._view:
             self._tries += 1
-            if self._t > self._since and _score(self._compare(self._view, frame), self._usual) < SAME_VIEW:
-                self.absences.append(range(self._since, self._t))
+            if self._t > self._since and self._is_same(self._view, frame):
+                self.absences[range(self._since, self._t)] = self._has_blanked
             elif self._tries <= MAX_BRIEF_FRAMES:
                 return
-            self._since, self._contrast = None, 0.0
+            self._since, self._contrast, self._has_blanked = None, 0.0, False
         self._contrast = max(frame.contrast, FADING * self._contrast)
         if frame.contrast >= CLEAR * self._contrast:
             self._view = frame
+
+    def _is_same(self, view: _Frame, frame: _Frame) -> bool:
+        change = self._compare(view, frame)
+        return _score(change, self._usual) < SAME_VIEW[0] and change[0] < SAME_VIEW[1]
 
 
 def _score(change: Sequence[float], usual: Sequence[float]) -> float:

@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from everypoint.base.artifacts.video import VideoMeta, cut_notes
+from everypoint.base.artifacts.video import VideoMeta, cut_notes, interruption_notes
 from everypoint.base.host.progress import Progress
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.calibration import Calibration, calibrated, of_stills, of_stream
@@ -117,6 +117,7 @@ class Seen(NamedTuple):
     frames: int
     size: tuple[int, int]  # in which they came
     cuts: list[int]
+    interruptions: list[list[int]]
     bars: BarDetector
     repeats: RepeatDetector
 
@@ -141,7 +142,10 @@ def _pass_on(
         repeats.add(small)
         keep(small)
         count += 1
-    return Seen(count, size, detector.cuts(options.cut_threshold) if detector else [], bars, repeats)
+    if detector is None:
+        return Seen(count, size, [], [], bars, repeats)
+    threshold = options.cut_threshold
+    return Seen(count, size, detector.cuts(threshold), detector.interruptions(threshold), bars, repeats)
 
 
 def _described(
@@ -158,9 +162,9 @@ def _described(
         raise _too_few(entry, len(times), options)
     if len(times) > MAX_FRAMES:
         raise too_many(entry)
-    cuts = seen.cuts if seen else []
-    if cuts and options.on_cut == "warn":
-        notes = [*notes, *cut_notes(cuts)]
+    cuts, interruptions = (seen.cuts, seen.interruptions) if seen else ([], [])
+    if options.on_cut == "warn":
+        notes = [*notes, *cut_notes(cuts), *interruption_notes(interruptions)]
     repeats, is_converted = seen.repeats.repeats() if seen and entry.clock != "none" else ([], False)
     height, width = working_size(*original, options)
     return VideoMeta(
@@ -177,6 +181,7 @@ def _described(
         stride=options.stride,
         timestamps=times,
         cuts=cuts,
+        interruptions=interruptions,
         warnings=notes,
         picture=seen.bars.picture(original) if seen else None,
         clock=entry.clock,

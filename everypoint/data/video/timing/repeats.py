@@ -11,6 +11,7 @@ import cv2
 import numpy as np
 
 MAX_SIDE = 256  # pixels of the blurred frames that are compared
+COARSE_SIDE = 24  # pixels of those whose difference grows with the speed, even of fast motion
 MAX_HELD_FRAMES = 5  # repeats of one picture; a longer standstill is taken for real
 MAX_NOISE = 12  # grey levels by which a repeat differs at most from its picture
 MIN_CHANGE = 8  # grey levels by which the pictures before and after it differ at least
@@ -18,7 +19,7 @@ MAX_SHARE = 0.3  # of that change, by which the repeat differs
 MAX_MATCH_SHARE = 0.6  # of the usual difference, where the pictures of two files are the same
 SLOWING = 0.7  # changes that shrink to this share on both sides of a standstill are a turning point of real motion
 CATCH_UP_RATIO = 1.3  # of the change after a lost picture to the usual one, which varies less
-QUIET_LEVELS = 3  # differences up to this count as noise, and larger ones as motion
+QUIET_LEVELS = 3  # larger differences count as this much noise, since they are motion
 MIN_FRESH_NOISE = 0.3, 0.7  # of a new picture: in grey levels, and as a share of the noise between moving pictures
 MIN_CADENCE_SHARE = 0.75  # of the moving pictures, over which a conversion repeats at regular distances
 
@@ -27,7 +28,7 @@ class RepeatDetector:
     """Compares frames that arrive one at a time."""
 
     def __init__(self) -> None:
-        self._last: tuple[np.ndarray, np.ndarray] | None = None  # a thumbnail, and some unblurred pixels
+        self._last: tuple[np.ndarray, ...] = ()  # a thumbnail, a coarser one, and some unblurred pixels
         self._peaks: list[float] = []  # the largest difference of each frame from the one before
         self._motion: list[float] = []
         self._noise: list[float] = []
@@ -35,11 +36,14 @@ class RepeatDetector:
     def add(self, frame: np.ndarray) -> None:
         """Add the next frame, uint8 [H, W, 3] RGB."""
         step = 1 + max(frame.shape) // MAX_SIDE
-        now = thumbnail(frame), np.ascontiguousarray(frame[::step, ::step, 1])
-        blurred, sharp = map(cv2.absdiff, now, self._last or now)
+        coarse = (small := thumbnail(frame)).astype(np.float32)
+        while max(coarse.shape) > COARSE_SIDE:
+            coarse = cv2.pyrDown(coarse).astype(np.float32, copy=False)
+        now = small, coarse, np.ascontiguousarray(frame[::step, ::step, 1])
+        blurred, coarse, sharp = map(cv2.absdiff, now, self._last or now)
         self._last = now
         self._peaks.append(float(blurred.max()))
-        self._motion.append(float(blurred.clip(min=QUIET_LEVELS).mean()) - QUIET_LEVELS)
+        self._motion.append(cv2.norm(coarse))
         self._noise.append(float(sharp.clip(max=QUIET_LEVELS).mean()))
 
     def repeats(self) -> tuple[list[int], bool]:

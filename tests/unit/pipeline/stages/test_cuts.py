@@ -65,6 +65,23 @@ def test_a_point_is_visible_only_in_the_shots_with_its_labels(preset):
         assert np.isnan(found.error[CUT:, 0]).all()
 
 
+@pytest.mark.slow_repeats
+@pytest.mark.parametrize("preset", ["draft", "live", "quick"])
+def test_a_track_is_occluded_in_a_flash_and_then_goes_on(preset):
+    wall = texture((96, 140), 0)
+    video = np.stack([wall[:, t : t + 128] for t in range(10)])
+    video[4:6] = 255
+    clip = everypoint.open_clip(video, preset)
+    assert (clip.meta.cuts, clip.meta.interruptions) == ([], [[4, 6]])
+    points = [(0, 60, 40), (9, 51, 40), (4, 60, 40)]
+    for found in (clip.track(points), list(clip.follow(points))[-1]):
+        assert found.visible.T.tolist() == [[t not in (4, 5) for t in range(10)]] * 2 + [[t == 4 for t in range(10)]]
+        np.testing.assert_allclose(found.xy[[0, 9], :2, 0], [[60, 60], [51, 51]], atol=1)
+    assert clip.track(grid=3, query_frame=3, horizon=4).visible.any(1).tolist() == [True, False, False, True]
+    if preset == "quick":
+        assert np.flatnonzero(~clip.dense(0).visible.any((1, 2))).tolist() == [4, 5]
+
+
 def test_a_horizon_ends_at_a_cut_and_a_grid_refills_after_it():
     clip = with_cut("draft")
     ahead = clip.track(grid=3, query_frame=3, horizon=4)

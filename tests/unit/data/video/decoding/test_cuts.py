@@ -79,6 +79,33 @@ def test_light_and_damage_are_no_cuts():
         assert find_cuts(frames, 0.3) == []
 
 
+INTERRUPTIONS = {
+    "flash": lambda frames: np.full_like(frames[:2], 255),
+    "long darkness": lambda frames: np.random.default_rng(0).integers(0, 6, (30, *frames.shape[1:]), np.uint8),
+    "a textured cover": lambda frames: pan(7, 3, 1) // np.uint8([1, 2, 4]),
+}
+
+
+@pytest.mark.slow_repeats
+@pytest.mark.parametrize("kind", INTERRUPTIONS)
+def test_an_interruption_is_no_cut_if_the_view_returns(kind):
+    shot = pan(5, 14, 1)
+    between = INTERRUPTIONS[kind](shot)
+    found = detected([*shot[:6], *between, *shot[8:]])
+    assert (found.cuts(0.5), found.interruptions(0.5)) == ([], [[6, 6 + len(between)]])
+    found = detected([*shot[:6], *between, *pan(2, 6, 1)])
+    assert (bool(found.cuts(0.5)), found.interruptions(0.5)) == (True, []), "another shot follows"
+
+
+@pytest.mark.slow
+def test_a_reverse_shot_and_dim_light_are_no_interruptions():
+    shot = pan(5, 20, 1)
+    found = detected([*shot[:6], *pan(2, 8, 1), *shot[8:14]])
+    assert (found.cuts(0.5), found.interruptions(0.5)) == ([6, 14], [])
+    found = detected([*shot[:6], *shot[6:14] // 4, *shot[14:]])
+    assert (found.cuts(0.5), found.interruptions(0.5)) == ([], [])
+
+
 @pytest.mark.slow
 def test_frames_without_content():
     assert find_cuts(np.zeros((6, 40, 40, 3), np.uint8)) == []
@@ -212,3 +239,13 @@ def test_all_cuts_between_real_clips_are_found_in_bars_and_none_inside_them(kind
     pairs = list(itertools.combinations(ends, 2))
     assert len(pairs) == 28
     assert [(a, b) for a, b in pairs if detected(ends[a][1] + ends[b][0]).cuts(0.5) != [5]] == []
+
+
+@pytest.mark.slow
+def test_real_views_return_after_darkness_and_other_shots_do_not(davis):
+    dark, returned = np.random.default_rng(0).integers(0, 6, (3, *davis[0].shape[1:]), np.uint8), 0
+    for shot, other in zip(davis, [*davis[1:], davis[0]], strict=True):
+        found = detected([*shot[:5], *dark, *shot[8:12]])
+        returned += (found.cuts(0.5), found.interruptions(0.5)) == ([], [[5, 8]])
+        assert find_cuts([*shot[:5], *dark, *other[:8]])
+    assert returned >= len(davis) - 1  # in libby, trees sweep across the whole frame meanwhile

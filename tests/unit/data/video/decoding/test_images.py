@@ -114,7 +114,7 @@ def huge_png(side):
         (cv2.imencode(".png", FRAME)[1].tobytes()[:60], "cannot be decoded"),
         (huge_png(65535), "65535x65535 pixels, more than the limit of 65 million"),
         (huge_png(9000), "9000x9000 pixels, more than the limit of 65 million"),
-        (cv2.imencode(".tiff", FRAME.astype(np.float32))[1].tobytes(), "float32"),
+        (cv2.imencode(".tiff", FRAME.astype(np.float32))[1].tobytes(), "have 32 bits"),
     ],
 )
 def test_what_is_no_image_is_said(data, says):

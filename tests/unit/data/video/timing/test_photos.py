@@ -149,7 +149,7 @@ def test_counters_give_the_true_order_and_exif_the_true_times(tmp_path, scheme):
         [f"{1714755890 + n}" for n in range(30)],
         [f"codec_{n:02d}" for n in range(1, 20)],
         [f"{k:02d}_{n:02d}" for k in range(1, 13) for n in (1, 2, 3)],
-        [f"{n:04d}" for n in (10, 50, 2300)],
+        [f"{n:04d}" for n in (10, 20, 30, 2200)],
         [f"20240503_{n:04d}" for n in range(1, 140)],
         [f"20240503_170400_{n:06d}" for n in range(0, 200, 5)],
         [f"IMG-20240503-WA{n:04d}" for n in range(5, 20)],
