@@ -23,7 +23,7 @@ from everypoint.errors import InputError
 
 MAX_PAGES = 200_000  # a damaged file may have a ring of them
 MAX_XML_BYTES = 1 << 28
-_UNSPECIFIED, _PREMULTIPLIED, _STRAIGHT = 0, 1, 2  # kinds of extra samples; the last two are alpha
+_PREMULTIPLIED, _STRAIGHT = 1, 2  # kinds of alpha
 _UNITS = {2: "in", 3: "cm"}  # of the resolution
 _WHITE_IS_ZERO, _BLACK_IS_ZERO, _RGB, _PALETTE, _YCBCR = 0, 1, 2, 3, 6  # photometric interpretations
 _JPEG = 6, 7  # compressions whose decoder converts YCbCr
@@ -118,7 +118,7 @@ def _as_shown(samples: np.ndarray, page: Any, name: str) -> np.ndarray:
         palette = page.colormap.T
         return (palette >> 8 if palette.max() > 255 else palette).astype(np.uint8)[samples[..., 0].astype(np.uint8)]
     image = samples << (16 - bits) if bits > 8 else samples.astype(np.uint8) * (255 // (2**bits - 1))
-    if kind == _BLACK_IS_ZERO and image.shape[2] == 2 and _has_alpha(page):
+    if kind == _BLACK_IS_ZERO and image.shape[2] == 2 and page.extrasamples in ((_PREMULTIPLIED,), (_STRAIGHT,)):
         return image[..., [0, 0, 0, 1]]
     if kind in (_WHITE_IS_ZERO, _BLACK_IS_ZERO, _PALETTE):
         return ~image[..., :1] if kind == _WHITE_IS_ZERO and bits <= 8 else image[..., :1]
@@ -128,9 +128,9 @@ def _as_shown(samples: np.ndarray, page: Any, name: str) -> np.ndarray:
 
 
 def _has_alpha(page: Any) -> bool:
-    """Whether a page has transparency. tifffile declares any fourth plane as straight alpha, so that is a channel."""
-    is_channel = page.extrasamples[:1] == (_UNSPECIFIED,) or (page.extrasamples == (_STRAIGHT,) and page.shaped[0] > 1)
-    return not is_channel and (bool(page.extrasamples) or page.samplesperpixel == 4)
+    """Whether a page is RGBA. tifffile declares any fourth plane as straight alpha, so that counts as a channel."""
+    is_plane = page.shaped[0] > 1 and page.extrasamples[:1] != (_PREMULTIPLIED,)
+    return bool(page.photometric == _RGB and page.samplesperpixel > 3 and not is_plane)
 
 
 def _tiff_file(source: Any, *, for_axes: bool = False) -> Any:
@@ -260,7 +260,7 @@ def _by_axes(path: Path) -> tuple[list[Page], list[str]]:
         elif of_samples != "S":  # tifffile stores an axis of three or four images like colours
             axes, samples = [*axes, (of_samples, first.samplesperpixel)], range(first.samplesperpixel)
             images = [image._replace(samples=(sample,)) for image in images for sample in samples]
-        elif first.samplesperpixel == 4 and _has_alpha(first):
+        elif _has_alpha(first):
             notes.append("its fourth channel is declared as transparency, so its frames are shown over black")
     if [letter for letter, _ in axes] == ["C"] and header.ome:  # so tifffile calls an unnamed axis
         axes, notes = [], ["its OME-XML has channels but no moments, so each channel counts as a frame"]

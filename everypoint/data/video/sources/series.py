@@ -90,7 +90,7 @@ def suspected_series(stems: Sequence[str]) -> int:
     if len(named) != 1 or re.search(r"[0-9][.,][0-9]", stems[0]):
         return 0
     counts = sorted(map(len, _varying(list(named[0].values())).values()))
-    full = len(counts) == 2 and counts[0] * counts[1] == len(stems)
+    full = len(counts) == 2 and counts[0] * counts[1] == len(stems) and counts[1] != 60  # those are seconds
     return counts[0] if full and counts[0] <= LIKELY else 0
 
 

@@ -80,13 +80,14 @@ def likely_order(stems: Sequence[str]) -> tuple[list[int], str] | None:
     """The order of names that may be a clock, with the value of ``frames.clock`` that reads them so.
 
     None unless that differs from the order of their numbers, as after midnight or at the end of a month. It must also
-    be plausible: the names have a date and a time, or follow each other as closely there as elsewhere.
+    be plausible: the names have a month's name or a date with a time, or are as close there as elsewhere.
     """
     for option in ("names", "day-month"):
         if clock := clock_in(stems, option):
             order = np.argsort(clock.seconds, kind="stable")
             steps, is_seam = np.diff(np.take(clock.seconds, order)), np.diff(order) < 0
-            longest = np.inf if _matches(_YEARLESS, stems) else 2 * steps[~is_seam].max(initial=0)
+            is_dated = _matches(_YEARLESS, stems) or _matches(_NAMED_MONTH, stems)
+            longest = np.inf if is_dated else 2 * steps[~is_seam].max(initial=0)
             if is_seam.any() and steps[is_seam].max() <= longest:
                 return order.tolist(), option
     return None

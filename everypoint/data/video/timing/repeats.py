@@ -36,9 +36,10 @@ class RepeatDetector:
     def add(self, frame: np.ndarray) -> None:
         """Add the next frame, uint8 [H, W, 3] RGB."""
         step = 1 + max(frame.shape) // MAX_SIDE
-        coarse = (small := thumbnail(frame)).astype(np.float32)
+        small = thumbnail(frame)
+        coarse: np.ndarray = small.astype(np.float32)
         while max(coarse.shape) > COARSE_SIDE:
-            coarse = cv2.pyrDown(coarse).astype(np.float32, copy=False)
+            coarse = cv2.pyrDown(coarse)
         now = small, coarse, np.ascontiguousarray(frame[::step, ::step, 1])
         blurred, coarse, sharp = map(cv2.absdiff, now, self._last or now)
         self._last = now

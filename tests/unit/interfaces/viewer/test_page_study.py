@@ -124,6 +124,6 @@ def test_a_track_of_a_preset_is_measured_and_a_wrong_scale_is_refused(visit, tmp
     expect(page.locator("#message")).to_contain_text("less than a pixel")
     page.mouse.click(*at(page, 32, 24))
     page.click("#measure")
-    expect(page.locator("#curves output")).to_have_text("2 px/frame")
+    expect(page.locator("#curves output")).to_have_text("50 px/s")
     page.get_by_label("Remove this curve").click()
     expect(page.locator("#curves output")).to_have_count(0)
