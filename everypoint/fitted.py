@@ -16,6 +16,7 @@ from torch import Tensor
 from everypoint.applications.propagate.result import Propagated
 from everypoint.applications.segmentation.objects import Objects
 from everypoint.base.artifacts.points import Corrections
+from everypoint.base.artifacts.users_files import writing
 from everypoint.base.host import system
 from everypoint.base.numerics.modes import default_modes
 from everypoint.config.extensions.functions import Functions, passing
@@ -137,9 +138,13 @@ class Model:
         """The pseudo-depth float32 [H, W] of every pixel of an original frame."""
         return dense_depth(self.network, self.meta, frame)
 
-    def save(self, path: str | os.PathLike[str]) -> None:
-        """Write the model, for :func:`load_model` or for ``everypoint.track(video, checkpoint=path)``."""
-        files.save_model(path, self.network)
+    def save(self, path: str | os.PathLike[str], *, overwrite: bool = False) -> None:
+        """Write the model, for :func:`load_model` or for ``everypoint.track(video, checkpoint=path)``.
+
+        ``overwrite`` is as in :meth:`Tracks.export`.
+        """
+        with writing(path, overwrite=overwrite):
+            files.save_model(path, self.network)
 
 
 def fit(

@@ -18,7 +18,8 @@ from everypoint.applications.measure.plane import Plane, plane_of
 from everypoint.applications.reconstruction import result as stored_geometry
 from everypoint.applications.report.overlay import draw_overlay
 from everypoint.base.artifacts import horizons, stored_dense, stored_tracks
-from everypoint.config.applications.exports import TAPVID3D
+from everypoint.base.artifacts.users_files import writing
+from everypoint.config.applications.exports import FORMATS, LABELS, TAPVID3D
 from everypoint.config.applications.measure import MeasureOptions
 from everypoint.config.load import checked
 from everypoint.config.sections import OverlayOptions
@@ -125,37 +126,52 @@ class Tracks(stored_tracks.Tracks):
         """
         return plane_of(self.unrolled(), corners, frame)
 
-    def draw(self, path: str | os.PathLike[str], **options: Any) -> None:
+    def save(self, path: str | os.PathLike[str], *, overwrite: bool = False) -> None:
+        """Write ``tracks.npz``, as the workflow does. ``overwrite`` is as in :meth:`export`.
+
+        >>> everypoint.track("clip.mp4", [(0, 30, 20)]).save("mine.npz")
+        >>> everypoint.load_tracks("mine.npz").xy.shape
+        (8, 1, 2)
+        """
+        if (suffix := os.path.splitext(path)[1].lower()) in {of.suffix for of in FORMATS.values()} - {".npz"}:
+            raise InputError(f"save writes an .npz file, not {suffix}", cure="use export for other formats")
+        with writing(path, overwrite=overwrite):
+            super().save(path)
+
+    def draw(self, path: str | os.PathLike[str], *, overwrite: bool = False, **options: Any) -> None:
         """Write an H.264 video of the tracks over their frames.
 
         ``options`` are those of the section ``overlay`` in docs/config.md. Raises :class:`InputError` without frames.
+        ``overwrite`` is as in :meth:`export`.
 
         >>> tracks = everypoint.track("clip.mp4", [(0, 30, 20)])
         >>> tracks.draw("overlay.mp4", trail=4)
         """
         if self.frames is None:
             raise InputError(f"{path} cannot be drawn", "these tracks come without frames", "track the video again")
-        draw_overlay(self.frames, horizons.for_display(self), checked(OverlayOptions, options, "draw"), path)
+        with writing(path, overwrite=overwrite):
+            draw_overlay(self.frames, horizons.for_display(self), checked(OverlayOptions, options, "draw"), path)
 
-    def export(self, kind: str, path: str | os.PathLike[str], **options: Any) -> None:
+    def export(self, kind: str, path: str | os.PathLike[str], *, overwrite: bool = False, **options: Any) -> None:
         """Write the tracks for another program: ``kind`` is a format of docs/export.md.
 
         ``options`` are those of ``everypoint export``, such as ``first``, ``limit``, ``corners`` and ``video``.
+        An earlier export is replaced. Any other existing file is refused, except with ``overwrite``, which keeps a
+        copy of it with the ending ``.before``.
 
         >>> everypoint.track("clip.mp4", [(0, 30, 20)]).export("nuke", "out")
         """
-        if "horizon" in self.meta:
-            self.unrolled().export(kind, path, **options)
+        tracks = self.unrolled() if "horizon" in self.meta else self
+        if kind == LABELS:  # which are merged into their project
+            write_derived(tracks, path, kind, **options)
             return
-        if kind == TAPVID3D:
-            save_tapvid3d(path, self, **options)
-            return
-        if kind in DERIVED:
-            write_derived(self, path, kind, **options)
-            return
-        written = write(self, path, kind, **options)
-        if written.count + written.unseen < written.total:
-            logger.warning("%s: only %d of %d tracks, evenly chosen; set limit", path, written.count, written.total)
+        with writing(path, overwrite=overwrite):
+            if kind == TAPVID3D:
+                save_tapvid3d(path, tracks, **options)
+            elif kind in DERIVED:
+                write_derived(tracks, path, kind, **options)
+            elif (written := write(tracks, path, kind, **options)).count + written.unseen < written.total:
+                logger.warning("%s: only %d of %d tracks, evenly chosen; set limit", path, written.count, written.total)
 
 
 @dataclass(frozen=True, eq=False, repr=False)
@@ -179,7 +195,13 @@ class Geometry(stored_geometry.Geometry):
     frames: Any = None
 
     def export(
-        self, kind: str, path: str | os.PathLike[str], frame: int | None = None, first: int | None = None
+        self,
+        kind: str,
+        path: str | os.PathLike[str],
+        frame: int | None = None,
+        first: int | None = None,
+        *,
+        overwrite: bool = False,
     ) -> str:
         """Write one shot as ``colmap``, ``nerfstudio`` or ``blender-camera``, and return a summary.
 
@@ -188,8 +210,10 @@ class Geometry(stored_geometry.Geometry):
             path: a folder, or a script for Blender.
             frame: any frame of the shot. None: the longest shot that suits the format.
             first: the frame of Blender's scene in which the video starts. Default: 1.
+            overwrite: replace a file that is not an earlier export, and keep a copy of it.
         """
-        return write_cameras(self, self.frames, path, kind, frame=frame, first=first)
+        with writing(path, overwrite=overwrite):
+            return write_cameras(self, self.frames, path, kind, frame=frame, first=first)
 
 
 @dataclass(frozen=True, eq=False)
@@ -204,6 +228,11 @@ class Dense(stored_dense.Dense):
         visible: bool [T, h, w].
         meta: how the tracks were made, as in :class:`everypoint.Tracks`.
     """
+
+    def save(self, path: str | os.PathLike[str], *, overwrite: bool = False) -> None:
+        """Write one compact file, which :func:`load_dense` reads. ``overwrite`` is as in :meth:`Tracks.export`."""
+        with writing(path, overwrite=overwrite):
+            super().save(path)
 
     def export_stmaps(self, folder: str | os.PathLike[str], *, first: int = 1, stabilise: bool = False) -> None:
         """Write STMaps, with which a compositor warps the frame to all others.

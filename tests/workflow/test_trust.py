@@ -172,5 +172,5 @@ def test_an_export_replaces_no_file(workflow):
         before = path.read_bytes()
         done = workflow.command("export", tracks, str(path), "--format", "csv")
         assert done.returncode == 1
-        assert "already exists; delete it first" in done.stderr
+        assert "already exists" in done.stderr
         assert path.read_bytes() == before

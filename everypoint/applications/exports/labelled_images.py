@@ -8,10 +8,10 @@ import logging
 from collections.abc import Iterable
 from pathlib import Path
 
-import cv2
 import numpy as np
 
 from everypoint.base.artifacts import atomic
+from everypoint.data.points.images import shows
 from everypoint.data.video.decoding.images import decode_image
 from everypoint.data.video.paths import bytes_of
 from everypoint.data.video.reader import Reader
@@ -20,8 +20,6 @@ from everypoint.errors import ArtifactError, InputError, some
 
 RECORD = ".everypoint.json"
 UNCHANGED = 1e-3  # px by which saving in another program may round a label
-# Grey levels by which two decoders differ at most: over the whole frame, and in the details of any small spot.
-OVERALL, DETAIL = 10.0, 20.0
 
 log = logging.getLogger(__name__)
 
@@ -103,13 +101,6 @@ def folder_for(root: Path, video: Path, frames: Reader, listed: Iterable[Path]) 
     raise InputError(
         f"{video} cannot be labelled", f"{root / video.stem} is of another video of the same name", "rename it"
     )
-
-
-def shows(image: np.ndarray, frame: np.ndarray) -> bool:
-    """Whether two pictures uint8 [H, W, 3] are the same frame. An animal that stands elsewhere makes them differ."""
-    first, second = (of.mean(axis=2, dtype=np.float32) for of in (image, frame))
-    details = np.abs(first - second - cv2.GaussianBlur(first - second, (0, 0), 4))
-    return bool(np.abs(first - second).mean() < OVERALL and cv2.blur(details, (5, 5)).max() < DETAIL)
 
 
 def _row(stored: dict[str, float]) -> Row:

@@ -19,6 +19,7 @@ from everypoint.applications.exports.labelled_images import Row, folder_for
 from everypoint.applications.exports.poses import pandas, save_hdf
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.stored_tracks import DOUBTFUL, Tracks
+from everypoint.base.artifacts.users_files import writing
 from everypoint.config.reading.text import decoded
 from everypoint.config.reading.yaml_file import read_yaml
 from everypoint.errors import InputError, nearest, require
@@ -158,9 +159,8 @@ def _save_table(file: Path, rows: dict[str, Row], project: Project) -> None:
         pd.MultiIndex.from_tuples([(FOLDER, file.parent.name, name) for name in rows]),
         pd.MultiIndex.from_tuples(columns, names=levels),
     ).sort_index()
-    if file.exists():
-        atomic.write_bytes(file.with_suffix(".before"), file.read_bytes())
-    save_hdf(file, table)
+    with writing(file, overwrite=True):  # the rows include the user's labels
+        save_hdf(file, table)
     atomic.write_with(file.with_suffix(".csv"), lambda out: table.to_csv(out, lineterminator="\n"))
 
 

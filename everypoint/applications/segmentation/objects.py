@@ -16,6 +16,7 @@ from everypoint.applications.segmentation.masks import ObjectMasks
 from everypoint.applications.segmentation.occluded import with_object
 from everypoint.applications.segmentation.views import unpacked
 from everypoint.base.artifacts.stored_tracks import Tracks
+from everypoint.base.artifacts.users_files import writing
 
 CELL_PX = 4  # of the labels for motion models
 
@@ -76,7 +77,12 @@ class Objects(ObjectMasks):
         save_objects(self, Path(folder).expanduser(), self._each_frame, cutouts, videos)
 
     def export(
-        self, path: str | os.PathLike[str], format: str | None = None, *, progress: Callable[[float], Any] | None = None
+        self,
+        path: str | os.PathLike[str],
+        format: str | None = None,
+        *,
+        progress: Callable[[float], Any] | None = None,
+        overwrite: bool = False,
     ) -> None:
         """Write one result.
 
@@ -85,8 +91,10 @@ class Objects(ObjectMasks):
             format: "masks", "mattes" or "cutout" for PNG images in a folder. "prores", "webm", "table", "mot" and
                 "coco" follow from the suffixes .mov, .webm, .csv, .txt and .json.
             progress: gets the finished share before each frame. An exception in it stops the export.
+            overwrite: replace a file that is not an earlier export, and keep a copy of it.
         """
-        export_objects(self, Path(path).expanduser(), format, self._each_frame(progress))
+        with writing(path := Path(path).expanduser(), overwrite=overwrite):
+            export_objects(self, path, format, self._each_frame(progress))
 
     def _each_frame(self, progress: Callable[[float], Any] | None = None) -> Iterator[np.ndarray]:
         for t in range(len(self)):

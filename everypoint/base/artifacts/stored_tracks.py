@@ -177,12 +177,7 @@ class Tracks:
         return self.select(np.flatnonzero(np.array(groups) == name))
 
     def save(self, path: str | os.PathLike[str]) -> None:
-        """Write ``tracks.npz``, as the workflow does.
-
-        >>> everypoint.track("clip.mp4", [(0, 30, 20)]).save("mine.npz")
-        >>> everypoint.load_tracks("mine.npz").xy.shape
-        (8, 1, 2)
-        """
+        """Write ``tracks.npz``."""
         save_tracks(path, self)
 
 

@@ -6,18 +6,19 @@ import contextlib
 import logging
 from pathlib import Path
 
+from everypoint.base.artifacts.users_files import Key, merging
 from everypoint.data.marks.columns import find_table
 from everypoint.data.marks.formats.numeric import rows_in
+from everypoint.data.marks.mark import Mark
 from everypoint.data.marks.reading import NO_VIDEO, read_marks
-from everypoint.data.marks.saving import marks_file, update_marks
+from everypoint.data.marks.saving import marks_file, table_beside, update_marks
 from everypoint.data.marks.source import MarkSource
 from everypoint.data.points.importing import described
-from everypoint.data.points.queries_csv import keep_copy
 from everypoint.data.video.frame_names import FrameNames
 from everypoint.data.video.paths import shown
 from everypoint.data.video.sources.beside import TABLES, frame_files
 from everypoint.data.video.sources.discover import only_entry
-from everypoint.errors import InputError, some
+from everypoint.errors import InputError
 
 log = logging.getLogger(__name__)
 
@@ -40,8 +41,8 @@ def has_objects(path: Path) -> bool:
     return False
 
 
-def import_marks(path: Path, video: Path) -> str:
-    """Add marks to the ``NAME.objects.csv`` of a video, in place of objects of their names. Returns a summary."""
+def import_marks(path: Path, video: Path, *, overwrite: bool = False) -> str:
+    """Merge marks into the ``NAME.objects.csv`` of a video. Returns a summary."""
     entry = only_entry(video)
     meta = described(entry)
     if not (marks := read_marks(path, meta, entry)):
@@ -53,10 +54,15 @@ def import_marks(path: Path, video: Path) -> str:
     names = {mark.object for mark in marks}
     file = marks_file(entry)
     before = read_marks(file, meta, entry) if file.exists() else []
-    if replaced := sorted({mark.object for mark in set(before) - set(marks)} & names):
-        log.warning("the earlier marks of %s are replaced; a copy of their file stays", shown(some(replaced, 3)))
-        if file.suffix.lower() in TABLES:
-            keep_copy(file)
-    file = update_marks(file, before, [mark for mark in before if mark.object not in names] + marks, meta, entry)
+    with merging(table_beside(file), _by_key(before), path, _by_key(marks), overwrite=overwrite) as rows:
+        file = update_marks(file, before, [mark for own in rows.values() for mark in own], meta, entry)
     objects = f"{len(names)} object{'s' * (len(names) != 1)}"
     return f"{shown(file)}: {objects}, marked in {len(frames)} frame{'s' * (len(frames) != 1)}"
+
+
+def _by_key(marks: list[Mark]) -> dict[Key, list[Mark]]:
+    """The marks of each object and frame. Clicks are apart from boxes, since they correct them."""
+    rows: dict[Key, list[Mark]] = {}
+    for mark in marks:
+        rows.setdefault((mark.object, mark.t, "end" if mark.ends else "box" if mark.box else "click"), []).append(mark)
+    return rows

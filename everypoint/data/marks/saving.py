@@ -11,13 +11,14 @@ from pathlib import Path
 from typing import NamedTuple
 
 from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.users_files import keep_copy
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.marks.columns import READ_FIRST
 from everypoint.data.marks.identities import ends_of
 from everypoint.data.marks.mark import Mark
 from everypoint.data.marks.reading import NO_VIDEO, MarkFile, read_file
 from everypoint.data.marks.source import MarkSource
-from everypoint.data.points.queries_csv import file_beside, keep_copy
+from everypoint.data.points.queries_csv import file_beside
 from everypoint.data.points.query_rows import cell_of
 from everypoint.data.points.table import Table, plain
 from everypoint.data.points.units import name_and_unit
@@ -40,7 +41,7 @@ def marks_file(entry: Entry) -> Path:
     """The file or folder that has a video's marks now, or else the table in which they would be saved."""
     if entry.objects is None:
         return file_beside(entry, "objects.csv")
-    table = _table_beside(entry.objects)
+    table = table_beside(entry.objects)
     return table if table.exists() else entry.objects
 
 
@@ -56,7 +57,7 @@ def update_marks(
     """
     if Counter(before) == Counter(after):
         return path
-    target = _table_beside(path)
+    target = table_beside(path)
     path = target if target.exists() else path
     exists = path.is_dir() or (path.exists() and bool(bytes_of(path, 999).strip()))
     file = read_file(MarkSource(path, meta, entry)) if exists else MarkFile([])
@@ -75,7 +76,8 @@ def update_marks(
     return target
 
 
-def _table_beside(path: Path) -> Path:
+def table_beside(path: Path) -> Path:
+    """The table in which the marks of a file or folder are saved."""
     suffix = path.suffix.lower()
     return path if suffix == ".csv" else path.with_name((path.name if suffix == ".objects" else path.stem) + ".csv")
 

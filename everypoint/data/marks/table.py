@@ -94,6 +94,7 @@ class MarkTable:
             if (mark := self._mark(cells, line)) and (mark.ends or visibility.of(row, line) == Status.VISIBLE):
                 category = name_in(cells.get("category", "")) if self.layout.kind != "point" else ""
                 yield line, Detection(mark, category, _score(cells.get("score", "")), row)
+        visibility.warn()
 
     def _mark(self, cells: Mapping[str, str], line: int) -> Mark | None:
         """A row with its numbers as they stand; None where a detector has found nothing."""
@@ -149,11 +150,9 @@ class MarkTable:
         normalised = bool((values % 1).any() and abs(values).max() <= MAX_NORMALISED)
         kind = self.layout.kind
         if kind == "corner and size" and self.layout.columns[0] == "x":
-            read = named(self.table, self.layout.columns)
+            why = f"{named(self.table, self.layout.columns)} may start with a corner or a centre"
             cure = "call the first two left,top for a corner, or cx,cy for a centre"
-            if normalised:
-                raise InputError(f"{self.table.name} is ambiguous", f"{read} may start with a corner or a centre", cure)
-            log.warning("%s: %s is read as the upper left corner and the size; %s", self.table.name, read, cure)
+            raise InputError(f"{self.table.name} is ambiguous", why, cure)
         width, height = self._source.size.tolist() if normalised else (1, 1)
         origin = int(self._of_mot and not normalised)
 

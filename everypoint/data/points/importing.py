@@ -5,11 +5,17 @@ from __future__ import annotations
 import contextlib
 from pathlib import Path
 
+import numpy as np
+
+from everypoint.base.artifacts.points import Role
+from everypoint.base.artifacts.users_files import Key, merging
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.sections import FramesOptions
 from everypoint.data.points.formats.sleap import videos_named_in
-from everypoint.data.points.queries_csv import writable_file, write_labels
+from everypoint.data.points.labels import Labels
+from everypoint.data.points.queries_csv import Place, places_of, with_all_frames, writable_file, write_tracks
 from everypoint.data.points.reading import read_labels
+from everypoint.data.points.roles import joined_roles
 from everypoint.data.video.paths import shown
 from everypoint.data.video.reader import Reader
 from everypoint.data.video.sources.beside import SLEAP
@@ -35,12 +41,33 @@ def described(entry: Entry) -> VideoMeta:
         return frames.meta
 
 
-def import_labels(path: Path, video: Path) -> str:
-    """Add labels to the ``NAME.queries.csv`` of a video, in place of points of their names. Returns a summary."""
+def import_labels(path: Path, video: Path, *, overwrite: bool = False, predictions: bool = False) -> str:
+    """Merge labels into the ``NAME.queries.csv`` of a video, and return a summary. The options are the command's."""
     entry = only_entry(video)
     meta = described(entry)
-    labels = read_labels(path, meta, entry)
+    labels = read_labels(path, meta, entry, predictions=predictions)
     file = writable_file(entry, meta)
-    write_labels(file, meta, labels)
+    before = read_labels(file, meta, entry) if file.exists() else None
+    ids, roles = joined_roles(_roles_of(before), _roles_of(labels))
+    labels = labels._replace(rows=labels.rows._replace(ids=ids))
+    with merging(file, _by_key(before), path, _by_key(labels), overwrite=overwrite) as rows:
+        tracks: dict[str, list[Place]] = {name: [] for name in _roles_of(before)}
+        for (name, _, _), place in rows.items():
+            tracks.setdefault(name, []).append(place)
+        tracks = {name: own if any(place.visible for place in own) else [] for name, own in tracks.items()}
+        write_tracks(file, with_all_frames(meta), tracks, roles)
     points, count = len(labels.rows.ids), len(set(labels.rows.t.tolist()))
     return f"{shown(file)}: {points} point{'s' * (points != 1)}, labelled in {count} frame{'s' * (count != 1)}"
+
+
+def _roles_of(labels: Labels | None) -> dict[str, Role]:
+    return {name: labels.roles.get(name, Role()) for name in labels.rows.ids} if labels else {}
+
+
+def _by_key(labels: Labels | None) -> dict[Key, Place]:
+    """The labels of each point and frame, as exact as a table holds them."""
+    return {
+        (name, place.t, ""): place._replace(x=float(np.float32(place.x)), y=float(np.float32(place.y)))
+        for name, places in (places_of(labels) if labels else {}).items()
+        for place in places
+    }

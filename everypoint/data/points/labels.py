@@ -6,7 +6,7 @@ import functools
 import logging
 import math
 from array import array
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
@@ -19,11 +19,13 @@ from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.points.numbers import MISSING, Numbers
 from everypoint.data.points.query_rows import Rows, check_scale, frame_of, label_of
 from everypoint.data.points.table import Sheet, Table
+from everypoint.data.points.visibility import Status, Visibility
 from everypoint.data.video.paths import shown
 from everypoint.data.video.sources.discover import Entry
-from everypoint.errors import InputError
+from everypoint.errors import InputError, some
 
 OUTSIDE = 0.1  # share of labels that may lie outside the frame; more mean another video or another unit
+MIN_SCORE = 0.6  # of a prediction; DeepLabCut's default pcutoff
 
 log = logging.getLogger(__name__)
 
@@ -45,6 +47,7 @@ class Source:
     meta: VideoMeta
     entry: Entry | None = None
     text: str | None = None  # of a table in memory, which ``path`` only names
+    predictions: bool = False  # whether predictions count as labels in a file that also has a person's
 
     @property
     def name(self) -> str:
@@ -79,6 +82,14 @@ class Cells:
         if failure is None and (doubt := self._numbers.doubt()):
             raise self._table.wrong(*doubt)
 
+    def rows(self, skipped: Container[int] = ()) -> Iterator[tuple[int, dict[str, str], Status]]:
+        """The line, the cells of the known columns, and the status of each row, except in the lines ``skipped``."""
+        visibility = Visibility(self._table)
+        for line, row in self._table.rows():
+            if line not in skipped:
+                yield line, {name: row[k].strip() for name, k in self._table.columns.items()}, visibility.of(row, line)
+        visibility.warn()
+
     def number(self, text: str, line: int) -> float:
         """NaN for a missing value; raises :class:`InputError` for any other text."""
         value = self._numbers.read(text.strip(), line)
@@ -102,10 +113,12 @@ class Collected:
         """The number of a point for :meth:`add`. Points keep the order in which they are first named."""
         return self._points.setdefault((label_of(individual), label_of(part)), len(self._points))
 
-    def add(self, point: int, t: int, x: float, y: float, visible: bool = True) -> None:
-        """Add a label, unless its position is missing. The centre of the first pixel is (0, 0)."""
-        if math.isfinite(x + y):  # SLEAP parks a node that is not visible anywhere
-            self._values.extend((point, t, x, y, True) if visible else (point, t, math.nan, math.nan, False))
+    def add(self, point: int, t: int, x: float, y: float, status: Status = Status.VISIBLE, score: float = 1) -> None:
+        """Add a label, unless it lacks a position that it needs. The centre of the first pixel is (0, 0)."""
+        if status >= Status.OCCLUDED:  # programs park such a point anywhere
+            self._values.extend((point, t, math.nan, math.nan, False, math.inf))
+        elif status != Status.UNLABELLED and math.isfinite(x + y):
+            self._values.extend((point, t, x, y, True, min(1, score) if status == Status.PREDICTED else math.inf))
 
     def labels(self, bones: Iterable[tuple[str, str]] = (), pixel: tuple[float, float] = (1.0, 1.0)) -> Labels:
         """All labels inside the frame, each point's in the order of time.
@@ -114,7 +127,8 @@ class Collected:
             bones: the parts that are joined in every individual.
             pixel: its width and height in the unit of the labels.
         """
-        values = np.asarray(self._values).reshape(-1, 5)
+        given = np.asarray(self._values).reshape(-1, 6)
+        values = self._chosen(given)
         check_scale(self._source.name, values[values[:, 4] > 0, 2:4] / pixel, self._source.meta)
         values[:, 2:4] = geometry.index_to_raster(values[:, 2:4] / pixel)
         values = values[self._inside(values[:, 2:4], values[:, 4] > 0)]
@@ -125,6 +139,8 @@ class Collected:
         numbers, track = np.unique(values[:, 0].astype(int), return_inverse=True)
         every = list(self._points)
         points = [every[number] for number in numbers]
+        if lost := ["/".join(filter(None, every[n])) for n in np.setdiff1d(given[:, 0].astype(int), numbers)]:
+            log.warning("%s has no usable position of %s, which is left out", self._source.name, shown(some(lost, 3)))
         several = len({individual for individual, _ in points}) > 1
         ids = {(one, part): f"{one}/{part}" if one and several else part for one, part in points}
         t, x, y, visible = values[:, 1:].T
@@ -134,6 +150,25 @@ class Collected:
             why = f"it has two labels of {shown(rows.ids[track[k]])!r} in one frame (number {rows.t[k]}, from 0)"
             raise InputError(f"{self._source.name} cannot be used", why, "keep one of them")
         return Labels(self._source.name, rows, _roles(ids, bones))
+
+    def _chosen(self, values: np.ndarray) -> np.ndarray:
+        """The rows (point, t, x, y, visible) that become labels, of rows with a score. That of a person is infinite.
+
+        Predictions count if the file has nothing else, or on request. Otherwise only the best one starts a point that
+        nobody has placed.
+        """
+        placed, rows = values[np.isinf(values[:, 5])], values[np.isfinite(values[:, 5])]
+        count, rows = len(rows), rows[rows[:, 5] >= MIN_SCORE]
+        rows = rows[~np.isin(rows[:, 0] + 1j * rows[:, 1], placed[:, 0] + 1j * placed[:, 1])]
+        why = f"those with a score of at least {MIN_SCORE}"
+        if len(placed) and not self._source.predictions:
+            rows = rows[~np.isin(rows[:, 0], placed[placed[:, 4] > 0, 0])]
+            rows = rows[np.argsort(-rows[:, 5], kind="stable")]
+            rows = rows[np.unique(rows[:, 0], return_index=True)[1]]
+            why = "one for each point that nobody has placed; `everypoint import --predictions` takes more"
+        if count:
+            log.warning("%s: %d of %d predictions are used as labels, %s", self._source.name, len(rows), count, why)
+        return np.concatenate([placed, rows])[:, :5]
 
     def _inside(self, xy: np.ndarray, visible: np.ndarray) -> np.ndarray:
         meta, name = self._source.meta, self._source.name

@@ -19,6 +19,7 @@ import numpy as np
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.points import NO_RANGE, Corrections, Role
+from everypoint.base.artifacts.users_files import keep_copy
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.points.labels import Labels
 from everypoint.data.points.numbers import Numbers
@@ -26,7 +27,7 @@ from everypoint.data.points.query_rows import Rows, cell_of, frame_of, outside_f
 from everypoint.data.points.reading import read_labels
 from everypoint.data.points.roles import ROLE_COLUMNS, changed_cells, roles_in
 from everypoint.data.points.table import Sheet, Table
-from everypoint.data.video.paths import bytes_of, shown
+from everypoint.data.video.paths import shown
 from everypoint.data.video.sources.beside import SLEAP
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
@@ -126,19 +127,8 @@ def writable_file(entry: Entry, meta: VideoMeta) -> Path:
     ):
         if source == path:
             keep_copy(path)
-        _write(path, Table.empty(COLUMNS), _whole(meta), places_of(labels), labels.roles)
+        _write(path, Table.empty(COLUMNS), with_all_frames(meta), places_of(labels), labels.roles)
     return path
-
-
-def keep_copy(path: Path) -> None:
-    """Copy a file that is about to be converted to a free name with the ending ``.before``."""
-    names = (path.with_name(f"{path.name}.before{n or ''}") for n in itertools.count())
-    atomic.write_bytes(next(name for name in names if not name.exists()), bytes_of(path))
-
-
-def write_labels(path: Path, meta: VideoMeta, labels: Labels) -> None:
-    """Write labels of all frames into a file of queries. They replace the tracks that have their ids."""
-    write_tracks(path, _whole(meta), places_of(labels), labels.roles)
 
 
 def places_of(labels: Labels) -> dict[str, list[Place]]:
@@ -150,7 +140,7 @@ def places_of(labels: Labels) -> dict[str, list[Place]]:
     return found
 
 
-def _whole(meta: VideoMeta) -> VideoMeta:
+def with_all_frames(meta: VideoMeta) -> VideoMeta:
     """Describes the same video with every frame in use."""
     height, width = meta.original_size
     return VideoMeta(meta.name, meta.source, "", meta.fps, sys.maxsize, height, width, height, width)

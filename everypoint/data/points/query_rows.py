@@ -89,7 +89,7 @@ def read_rows(table: Table, visibility: Visibility | None = None) -> Rows:
     if doubt := numbers.doubt():
         raise table.wrong(*doubt)
     columns = [np.asarray(column) for column in (track, lines, ts, xs, ys)]
-    visible, unsure = np.equal(statuses, Status.VISIBLE), np.equal(statuses, Status.UNSURE)
+    visible, unsure = np.equal(statuses, Status.VISIBLE), np.equal(statuses, Status.UNLABELLED)
     if plain(table.header[t]) == SOURCE_FRAME:  # a row that somebody has picked from tracks.csv is meant as a query
         visible |= unsure & (np.bincount(columns[0])[columns[0]] == 1)
     return Rows(list(tracks), *(column[visible | ~unsure] for column in (*columns, visible, np.asarray(untils))))

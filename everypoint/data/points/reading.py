@@ -44,14 +44,16 @@ NAPARI = ["track", "t", "y", "x"]  # the header of a tracks layer, in which the 
 log = logging.getLogger(__name__)
 
 
-def read_labels(path: Path, meta: VideoMeta, entry: Entry | None = None, text: str | None = None) -> Labels:
-    """The points that a file has for a video, in all frames. ``text`` takes the place of its content.
+def read_labels(
+    path: Path, meta: VideoMeta, entry: Entry | None = None, text: str | None = None, *, predictions: bool = False
+) -> Labels:
+    """The points that a file has for a video, in all frames. See :class:`Source` for the other arguments.
 
     Raises:
         InputError: the file is of no known format or too large, or it does not fit the video.
         MissingPackageError: its reader needs a package of the extra ``all``.
     """
-    source, last = Source(path, meta, entry, text), _last_frame(entry, meta) if entry else None
+    source, last = Source(path, meta, entry, text, predictions), _last_frame(entry, meta) if entry else None
     for read in READERS:
         if (labels := read(source)) is not None:
             if last is not None and (latest := labels.rows.t.max()) > last:
@@ -88,6 +90,7 @@ def _read_ours(source: Source, last: int | None) -> Labels:
     if across or down:
         size = f"{width:g} {shown(across or down)}"
         log.warning("%s: x and y are measured from the upper left corner, and a pixel is %s wide", table.name, size)
+    visibility.warn()
     check_rows(table, rows, source.meta, last)
     warn_of(table, rows)
     has_other_flags = visibility.marking - {table.columns.get("visible")}  # which would overrule later edits

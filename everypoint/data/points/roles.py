@@ -46,6 +46,23 @@ def _role(texts: Mapping[str, str], ids: Collection[str], file: str) -> Role:
     return Role(group, tuple(lines), colour.lower() if COLOUR.fullmatch(colour) else "")
 
 
+def joined_roles(old: Mapping[str, Role], new: Mapping[str, Role]) -> tuple[list[str], dict[str, Role]]:
+    """The ids and roles that new points get in a table with old ones. A point is known by its group and its part."""
+    known = {(role.group, name.removeprefix(f"{role.group}/")): name for name, role in old.items()}
+    ids = {}
+    for name, (group, _, _) in new.items():
+        is_of_another_animal = group and old.get(name, Role()).group not in ("", group)
+        ids[name] = known.get(
+            (group, name.removeprefix(f"{group}/")), f"{group}/{name}" if is_of_another_animal else name
+        )
+    roles = {}
+    for name, role in new.items():
+        before = old.get(ids[name], Role())
+        lines = tuple(dict.fromkeys([*before.lines, *(ids[end] for end in role.lines)]))
+        roles[ids[name]] = Role(before.group or role.group, lines, before.colour or role.colour)
+    return list(ids.values()), roles
+
+
 def changed_cells(before: Mapping[str, Role], roles: Mapping[str, Role]) -> dict[str, dict[str, str]]:
     """By id and column, the texts that give tracks these roles. Lines to tracks that ``roles`` does not name stay."""
     changed = {}

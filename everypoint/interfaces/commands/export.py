@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import contextlib
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -60,6 +61,9 @@ def register(subparsers: argparse._SubParsersAction) -> None:
     parser.add_argument(
         "--first", type=int, metavar="N", help=f"number of the video's first frame (default {firsts}, 1 for {STMAP})"
     )
+    parser.add_argument(
+        "--overwrite", action="store_true", help="replace a file that is not an earlier export, and keep a copy of it"
+    )
     single = parser.add_argument_group("options of the other formats")
     single.add_argument(
         "--limit",
@@ -103,11 +107,17 @@ def register(subparsers: argparse._SubParsersAction) -> None:
 
 def run(arguments: argparse.Namespace) -> None:
     """Write the export and print a summary. Raises :class:`everypoint.errors.EverypointError`."""
+    from everypoint.base.artifacts.users_files import writing
+
+    if arguments.out.is_file() and arguments.out.resolve() == arguments.source.resolve():
+        raise InputError(f"{arguments.out} already exists", "it is the source", "name another file to write")
     if arguments.format in CAMERAS:
         summary = _export_cameras(arguments)
     else:
         _check_options(arguments)
-        summary = _export_stmaps(arguments) if arguments.format == STMAP else _export_tracks(arguments)
+        is_project = arguments.format == LABELS  # into which labels are merged
+        with contextlib.nullcontext() if is_project else writing(arguments.out, overwrite=arguments.overwrite):
+            summary = _export_stmaps(arguments) if arguments.format == STMAP else _export_tracks(arguments)
     print(f"{arguments.out}: {summary}")
 
 
@@ -162,8 +172,6 @@ def _export_tracks(arguments: argparse.Namespace) -> str:
     limit = LIMIT if arguments.limit is None else arguments.limit
     if limit < 1:
         raise InputError(f"--limit must be 1 or more, not {limit}")
-    if arguments.format != LABELS:
-        _check_new(arguments.out)
     tracks = formats.chosen(_source_tracks(arguments), arguments.ids or ())
     tracks = tracks.group(arguments.group) if arguments.group else tracks
     if arguments.format == TAPVID3D:
@@ -180,20 +188,16 @@ def _export_tracks(arguments: argparse.Namespace) -> str:
     return sentence(formats.write(tracks, arguments.out, arguments.format, **options))
 
 
-def _check_new(out: Path) -> None:
-    if out.is_file():
-        raise InputError(f"{out} already exists", cure="delete it first, or name another file to write")
-
-
 def _export_cameras(arguments: argparse.Namespace) -> str:
     import everypoint
 
     for name in (*OF_TRACKS, *(() if arguments.format == BLENDER_CAMERA else ("first",))):
         if getattr(arguments, name) is not None:
             raise InputError(f"--{name.replace('_', '-')} does not apply to {arguments.format}", cure="omit it")
-    _check_new(arguments.out)
     geometry = everypoint.load_geometry(arguments.source)
-    return geometry.export(arguments.format, arguments.out, arguments.frame, arguments.first)
+    return geometry.export(
+        arguments.format, arguments.out, arguments.frame, arguments.first, overwrite=arguments.overwrite
+    )
 
 
 def _export_stmaps(arguments: argparse.Namespace) -> str:

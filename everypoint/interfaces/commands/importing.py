@@ -52,6 +52,8 @@ def register(subparsers: Any) -> None:
     one.add_argument("--results", metavar="FOLDER", help="where results go (default: as configured)")
     one.add_argument("--config", type=Path, metavar="FILE", help="a configuration to start from")
     one.add_argument("--objects", action="store_true", help="a table's x and y mark objects, not points")
+    one.add_argument("--predictions", action="store_true", help="use predictions as labels, beside a person's")
+    one.add_argument("--overwrite", action="store_true", help="the file's labels win over edits in the table")
     one.add_argument("--no-run", action="store_true", help="only write the points, the marks or the model")
     one.set_defaults(run=run_import, dataset=None)
     many = subparsers.add_parser("evaluate-checkpoints", help="score checkpoints of OmniMotion or OmniTrackFast")
@@ -123,8 +125,11 @@ def _import_labels(arguments: argparse.Namespace) -> int:
 
     arguments.videos = arguments.videos or str(video_of(arguments.checkpoint))
     keys = _keys(arguments)
-    write = import_marks if arguments.objects else import_labels
-    print(write(arguments.checkpoint, Path(arguments.videos)), flush=True)
+    path, video = arguments.checkpoint, Path(arguments.videos)
+    if arguments.objects:
+        print(import_marks(path, video, overwrite=arguments.overwrite), flush=True)
+    else:
+        print(import_labels(path, video, overwrite=arguments.overwrite, predictions=arguments.predictions), flush=True)
     return 0 if arguments.no_run else run_keys(keys)
 
 

@@ -135,7 +135,10 @@ class TrackPoints(widgets.Container):
     def _save(self) -> None:
         path = Path(str(self.file.value)).absolute()
         if self.tracks is not None:
-            self.tracks.save(path) if path.suffix == ".npz" else self.tracks.export("csv", path)
+            if path.suffix == ".npz":
+                self.tracks.save(path, overwrite=True)
+            else:
+                self.tracks.export("csv", path, overwrite=True)
             self.status.value = f"Saved in {path}"
 
 

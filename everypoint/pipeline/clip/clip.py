@@ -252,7 +252,7 @@ class Clip:
             points: [N, 3], rows (t, x, y): a frame, counted from 0 among those in use, and a position in it. Or a
                 file of labels, with their names and corrections: ours, or of DeepLabCut, SLEAP, ImageJ or TrackMate.
                 A table (pandas, Polars, Arrow, records, a dictionary) is read like a file, by its columns' names. With
-                only t, x and y, it counts the frames in use.
+                only t, x and y, it is refused under start or stride, where t would be ambiguous.
             ids: a name per point; None: their numbers.
             corrections: further places of the points, see :class:`Corrections`.
             grid: instead of points, a regular grid with this many along the longer side. Default: 32.

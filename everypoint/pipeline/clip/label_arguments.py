@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import os
 from pathlib import Path
 from typing import Any
@@ -19,8 +18,6 @@ from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError, shown
 from everypoint.pipeline.clip.queries import Request
 
-logger = logging.getLogger(__name__)
-
 
 def read_points(points: Any, meta: VideoMeta, entry: Entry | None) -> Request | Any:
     """The request of a file or table of labels. Any other argument is returned as it is.
@@ -35,8 +32,6 @@ def read_points(points: Any, meta: VideoMeta, entry: Entry | None) -> Request | 
         return _rows_of(text, meta)
     else:
         labels = read_labels(TABLE_NAME, meta, entry, text)
-        if (meta.start, meta.stride) != (0, 1) and table and plain(table.header[table.columns["t"]]) == "t":
-            logger.warning("A table with more columns than t, x and y counts all frames of the video, as a file does.")
     check_stride(labels, meta)
     request = Request(*queries_of(labels, meta), labels.roles)
     if not request.ids:
@@ -65,9 +60,11 @@ def _rows_of(text: str, meta: VideoMeta) -> np.ndarray:
     """The rows (t, x, y) of a table with three columns."""
     if not (count := text.count("\n") - 1):
         return np.zeros((0, 3))
+    if (meta.start, meta.stride) != (0, 1):
+        why = "with start or stride, it may count the frames of the video, as a file does, or those in use"
+        cure = "call it source_frame for the first meaning, or pass an array of rows (t, x, y) for the second"
+        raise InputError("the column of frames in a table of only t, x and y is ambiguous", why, cure)
     rows = read_labels(TABLE_NAME, meta, text=text).rows
     if len(rows.t) != count:  # the others would move to their numbers and ids
         raise InputError(f"{count - len(rows.t)} of the table's {count} rows have no numbers", cure="remove them")
-    if (meta.start, meta.stride) != (0, 1):
-        logger.warning("A table of only t, x and y counts the frames in use. With more columns, it counts all frames.")
     return np.column_stack([rows.t, rows.x, rows.y])

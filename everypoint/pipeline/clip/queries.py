@@ -76,6 +76,17 @@ def grid_queries(meta: VideoMeta, count: int, frame: int = 0, mask: np.ndarray |
     return queries, np.array([f"grid-{n}" for n in range(len(points))]), np.full(len(points), "grid")
 
 
+def grid_in_masks(meta: VideoMeta, options: QueryOptions, mask_of: Masks) -> Queries:
+    """The grid inside the mask of the query frame, or else in the nearest frame whose mask marks something."""
+    if not 0 <= (frame := options.query_frame) < meta.frames:
+        return grid_queries(meta, options.grid, frame)  # which refuses it
+    for t in sorted(range(meta.frames), key=lambda t: abs(t - frame)):
+        if (mask := mask_of(t)) is None or mask.any():
+            return grid_queries(meta, options.grid, t, mask)
+    cure = "give a mask for one of them, or set queries.mask to ignore"
+    raise InputError(f"no grid point of {meta.name} lies in its mask", "it marks nothing in the frames in use", cure)
+
+
 def grid_on_objects(objects: Objects, options: QueryOptions) -> Queries:
     """The grid on each object: in the query frame, or else in the nearest one that shows it.
 
@@ -101,18 +112,21 @@ def refill_of(meta: VideoMeta, options: QueryOptions, mask_of: Masks) -> Refill:
     return Refill(nodes, max(size) / options.grid, allowed, options.max_points)
 
 
-def masks_of(path: Path | None, entry: Entry | None, meta: VideoMeta) -> Masks:
-    """The function that reads the mask of a frame in use. In a folder of masks, a frame without one has no subject."""
+def masks_of(path: Path | None, entry: Entry | None, meta: VideoMeta, size: tuple[int, int] | None = None) -> Masks:
+    """The function that reads the mask of a frame in use. In a folder of masks, a frame without one has no subject.
+
+    Masks have the ``size`` (H, W), by default that of the working frames.
+    """
     from everypoint.data.video.frame_names import FrameNames
     from everypoint.data.video.masks import foreground
     from everypoint.data.video.sidecars import mask_files, used_frames
 
     if path is None or not path.is_dir():
-        mask = None if path is None else foreground(path, meta.size)
+        mask = None if path is None else foreground(path, size or meta.size)
         return lambda _: mask
     used = used_frames(meta).tolist()
     files = mask_files(FrameNames(entry, used[-1] + 1), path)
-    return lambda t: foreground(files[used[t]], meta.size) if used[t] in files else np.zeros((1, 1), bool)
+    return lambda t: foreground(files[used[t]], size or meta.size) if used[t] in files else np.zeros((1, 1), bool)
 
 
 def place_grid(meta: VideoMeta, options: QueryOptions, mask_of: Masks, objects: Objects | None = None) -> Request:
@@ -121,8 +135,7 @@ def place_grid(meta: VideoMeta, options: QueryOptions, mask_of: Masks, objects: 
         queries, ids, _ = grid_on_objects(objects, options)
         mask_of = objects.labels
     else:
-        mask = mask_of(min(options.query_frame, meta.frames - 1))
-        queries, ids, _ = grid_queries(meta, options.grid, options.query_frame, mask)
+        queries, ids, _ = grid_in_masks(meta, options, mask_of)
     return Request(queries, ids.tolist(), refill=refill_of(meta, options, mask_of) if options.refill else None)
 
 

@@ -10,25 +10,30 @@ from collections.abc import Callable, Iterator
 from pathlib import Path, PureWindowsPath
 from typing import Any
 
+import numpy as np
+
 from everypoint.base.artifacts.pickles import integers_under
 from everypoint.config.reading.yaml_file import read_yaml
+from everypoint.data.points.images import LabelledImage, check_images
 from everypoint.data.points.labels import Cells, Collected, Labels, Source
 from everypoint.data.points.query_rows import text_in
 from everypoint.data.points.table import Table, plain
+from everypoint.data.points.visibility import Status
 from everypoint.data.video.decoding.image_header import image_size
+from everypoint.data.video.decoding.images import decode_image
 from everypoint.data.video.paths import bytes_of, shown
 from everypoint.data.video.sources.names import likeness_of
 from everypoint.data.video.timing.photos import photos_in
 from everypoint.errors import ConfigError, InputError, some
 
-LIKELY = 0.6  # DeepLabCut's default pcutoff, below which it does not show a prediction
 NETWORKS = ("dlc", "deepcut")  # how the names of scorers that are no people start
 SETTINGS = ("skeleton", "video_sets", "cropping", "x1", "x2", "y1", "y2")  # what we read of a project's config.yaml
 ALONE = "single"  # the individual that has the unique body parts
+VISIBLE = {0: Status.UNLABELLED, 1: Status.OCCLUDED, 2: Status.VISIBLE}  # Lightning Pose's third column, as in COCO
 
 log = logging.getLogger(__name__)
 
-Columns = dict[tuple[str, str], dict[str, int]]  # individual and body part -> the columns of x, y and likelihood
+Columns = dict[tuple[str, str], dict[str, int]]  # individual and body part -> the columns of x, y and others
 
 
 def read(source: Source) -> Labels | None:
@@ -45,14 +50,16 @@ def read(source: Source) -> Labels | None:
         why = "its positions are 3-D, in the unit of the cameras' calibration"
         raise InputError(f"{source.name} cannot be used", why, "import the table of one camera")
     first, found = min(min(of.values()) for of in columns.values()), Collected(source)
-    points = [(found.point(*name), of["x"], of["y"], of.get("likelihood")) for name, of in columns.items()]
+    points = [(found.point(*name), of) for name, of in columns.items()]
     folder, frame_of = _folder(source, table, first), _frame_numbers(source)
     name, scorer, config = source.path.name.lower(), table.header[first].lower(), _config(source.path, source.video)
     predicted = not folder or name.startswith("machinelabels") or scorer.startswith(NETWORKS)
-    least = LIKELY if predicted and "collecteddata" not in name else 0  # refined labels keep their old likelihood
+    # Refined labels keep their old likelihood.
+    status = Status.PREDICTED if predicted and "collecteddata" not in name else Status.VISIBLE
     crops = [] if scorer == "everypoint" else _crops(config, folder)
     assumed = functools.cache(lambda: _assumed(source, crops, known=bool(config) or scorer == "everypoint"))
     origin = None if folder else _origin_of_results(source.path, source.video)
+    images: dict[int, LabelledImage] = {}
     with Cells(table) as cells:
         for line, row in rows:
             own, image = _image(row[:first])
@@ -61,10 +68,16 @@ def read(source: Source) -> Labels | None:
             t = frame_of(image) if "." in image else cells.frame(image, line)
             if t is None:
                 raise table.wrong(line, f"{shown(image)[:80]!r} has no frame number in its name, as img012.png has")
-            left, top = (_origin_of_image(source, crops, folder, image) if folder else origin) or assumed()
-            for point, x, y, likelihood in points:
-                if likelihood is None or not cells.number(row[likelihood], line) < least:
-                    found.add(point, t, cells.number(row[x], line) + left, cells.number(row[y], line) + top)
+            file = source.path.parent / image
+            if has_image := source.path.parent.name == folder and file.is_file():
+                images[t] = image, functools.partial(_decoded, file), *_origin_of_image(source, crops, file)
+            left, top = images[t][2:] if has_image else origin or assumed()
+            for point, of in points:
+                value = {name: cells.number(row[k], line) for name, k in of.items()}
+                if (flag := VISIBLE.get(np.nan_to_num(value.get("visible", 2), nan=2))) is None:
+                    raise table.wrong(line, f"visible is {value['visible']:g}, but it must be 0, 1 or 2")
+                found.add(point, t, value["x"] + left, value["y"] + top, flag or status, value.get("likelihood", 1))
+    check_images(source, images)
     bones = config["skeleton"] if isinstance(config.get("skeleton"), list) else []
     return found.labels((str(of[0]), str(of[1])) for of in bones if isinstance(of, list) and len(of) == 2)
 
@@ -95,7 +108,7 @@ def _columns(rows: Iterator[tuple[int, list[str]]]) -> Columns:
             break
     columns: Columns = {}
     for k, coordinate in enumerate(map(plain, levels.get("coords", []) if "bodyparts" in levels else [])):
-        if coordinate in ("x", "y", "z", "likelihood"):
+        if coordinate in ("x", "y", "z", "likelihood", "visible"):
             individual = levels["individuals"][k] if "individuals" in levels else ""
             columns.setdefault(("" if individual == ALONE else individual, levels["bodyparts"][k]), {})[coordinate] = k
     return {name: of for name, of in columns.items() if {"x", "y"} <= of.keys()}
@@ -138,11 +151,13 @@ def _origin_of_results(table: Path, video: Path) -> tuple[int, int] | None:
     return next(((crop[0], crop[2]) for crop in crops if len(crop) == 4), None)
 
 
-def _origin_of_image(source: Source, crops: list[list[int]], folder: str, image: str) -> tuple[int, int] | None:
-    """The corner of a labelled image in its frame, if the image is there. Only its size shows which crop it has."""
-    file = source.path.parent / image
-    if source.path.parent.name != folder or not file.is_file() or not (size := image_size(bytes_of(file))):
-        return None
+def _decoded(file: Path) -> np.ndarray:
+    return decode_image(bytes_of(file), shown(file.name))
+
+
+def _origin_of_image(source: Source, crops: list[list[int]], file: Path) -> tuple[int, int]:
+    """The corner of a labelled image in its frame. Only its size shows which crop it has."""
+    size = image_size(bytes_of(file)) or _decoded(file).shape[:2]
     height, width = source.meta.original_size
     for left, right, top, bottom in ([0, width, 0, height], *crops):
         if size == (min(bottom, height) - top, min(right, width) - left):

@@ -17,7 +17,7 @@ from everypoint.data.points.ownership import own_rows, own_video
 from everypoint.data.points.table import NAMES as OURS
 from everypoint.data.points.table import Table
 from everypoint.data.points.units import name_and_unit, own_pixel, pixel_in
-from everypoint.data.points.visibility import Status, Visibility
+from everypoint.data.points.visibility import Status
 from everypoint.data.video.calibration import printed_pixels
 
 MEASURED = {"Area", "Mean", "Min", "Max", "Ch", "Counter", "XM", "IntDen"}  # columns by which we know its tables
@@ -44,7 +44,7 @@ class Row(NamedTuple):
     area: bool  # the centre of an area, not a point selection
     names: tuple[str, str, str]  # what may name its track: a column of ids, the selection's name, the counter
     image: str
-    visible: bool
+    status: Status
 
 
 def read(source: Source) -> Labels | None:
@@ -74,7 +74,7 @@ def read(source: Source) -> Labels | None:
         log.warning("%s has several rows of a point in one frame; the last one counts", source.name)
     for (name, t), (row, xy) in last.items():
         x, y = geometry.raster_to_index(xy) if row.area else xy
-        found.add(found.point("", name), t, x, y, row.visible)
+        found.add(found.point("", name), t, x, y, row.status)
     return found.labels()
 
 
@@ -103,14 +103,11 @@ def _is_imagej(table: Table) -> bool:
 
 def _rows(table: Table) -> list[Row]:
     """The measurements. A row is of an area if it has a centre of mass, an extent, or more than one grey value."""
-    rows, visibility = [], Visibility(table)
+    rows = []
     has_centres_of_mass = table.header[table.columns["x"]].upper().startswith("XM")
     with Cells(table) as cells:
-        for line, row in table.rows():
-            own = {name: row[column].strip() for name, column in table.columns.items()}
-            if own.get("label") in ("Mean", "SD", "Min", "Max"):  # added by Summarize
-                continue
-            if (status := visibility.of(row, line)) == Status.UNSURE:
+        for line, own, status in cells.rows():
+            if own.get("label") in ("Mean", "SD", "Min", "Max") or status == Status.UNLABELLED:  # Summarize adds these
                 continue
             label = own.get("label", "").split(":")  # image, selection, slice
             image = label[0] if len(label) > 1 else ""
@@ -121,7 +118,7 @@ def _rows(table: Table) -> list[Row]:
             x, y, extent, darkest, brightest = numbers
             is_area = has_centres_of_mass or extent > 0 or brightest > darkest
             t = cells.frame(own.get("t", "1"), line) - 1
-            rows.append(Row(t, x, y, is_area, names, image, status == Status.VISIBLE))
+            rows.append(Row(t, x, y, is_area, names, image, status))
     return rows
 
 

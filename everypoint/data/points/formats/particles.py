@@ -11,7 +11,6 @@ from everypoint.data.points.ownership import own_rows
 from everypoint.data.points.query_rows import units_of
 from everypoint.data.points.table import NAMES as OURS
 from everypoint.data.points.units import FROM_1, pixel_in
-from everypoint.data.points.visibility import Status, Visibility
 from everypoint.data.video.paths import shown
 from everypoint.data.video.units import seconds
 from everypoint.errors import InputError
@@ -28,19 +27,16 @@ def read(source: Source) -> Labels | None:
     if table is None or "id" in table.columns:
         return None
     (time, across, down), found, rows = units_of(table), Collected(source), []
-    visibility = Visibility(table)
-    with Cells(table) as cells:
-        for line, row in own_rows(source, table).rows():
-            own = {name: row[column].strip() for name, column in table.columns.items()}
+    with Cells(own_rows(source, table)) as cells:
+        for line, own, status in cells.rows():
             name = "track-" + own["track"].removesuffix(".0")  # pandas may store the numbers as floats
             point = found.point(f"cluster-{own['cluster']}" if "cluster" in own else "", name)
             t = cells.number(own["t"], line) if time else cells.frame(own["t"], line)
-            if (status := visibility.of(row, line)) != Status.UNSURE:
-                rows.append((point, t, cells.number(own["x"], line), cells.number(own["y"], line), status))
+            rows.append((point, t, cells.number(own["x"], line), cells.number(own["y"], line), status))
     for (point, _, x, y, status), t in zip(
         rows, _frames(source, np.array([row[1] for row in rows]), time), strict=True
     ):
-        found.add(point, round(t), x, y, status == Status.VISIBLE)
+        found.add(point, round(t), x, y, status)
     return found.labels(pixel=pixel_in((across, down), source.name, source.meta, source.entry))
 
 

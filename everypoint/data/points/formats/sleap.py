@@ -1,22 +1,24 @@
-"""SLEAP's ``.slp`` files and its analysis files. Frames count from 0; the first pixel's centre is (0, 0)."""
+"""SLEAP's files, which sleap-io reads. Frames count from 0; the first pixel's centre is (0, 0)."""
 
 from __future__ import annotations
 
 import contextlib
+import functools
 import importlib.util
-import json
 import logging
 import math
 import re
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path, PureWindowsPath
 from typing import Any, NamedTuple
 
 import numpy as np
 
+from everypoint.data.points.images import LabelledImage, check_images
 from everypoint.data.points.labels import Cells, Collected, Labels, Source
 from everypoint.data.points.ownership import own_rows, own_video
+from everypoint.data.points.visibility import Status
 from everypoint.data.video.paths import VIDEO_SUFFIXES, bytes_of, is_image_name, shown
 from everypoint.data.video.sources.beside import SLEAP
 from everypoint.data.video.timing.photos import photos_in
@@ -24,7 +26,6 @@ from everypoint.errors import InputError, require
 
 MOST_POINTS = 5_000_000  # as many as the largest table has rows; the bytes of embedded images do not count
 NAMES = {"t": ["frameidx"]}
-AXES = ["track", "frame", "node", "xy"]  # of the array of an analysis file, in the order in which we read it
 
 log = logging.getLogger(__name__)
 
@@ -35,7 +36,7 @@ class Instance(NamedTuple):
     t: int
     track: str  # empty if it has none
     predicted: bool
-    points: Sequence[tuple[str, float, float, bool]]  # node, x, y, visible
+    stored: Any  # the instance of sleap-io
 
 
 def read_slp(source: Source) -> Labels | None:
@@ -43,13 +44,17 @@ def read_slp(source: Source) -> Labels | None:
     if source.path.suffix.lower() != SLEAP:
         return None
     with _opened(source.path) as project:
-        instances = [
-            Instance(t, one.track.name if one.track else "", not frame.user_instances, _points(one))
-            for t, frame in _frames_in(project, source)
-            for one in frame.user_instances or frame.instances
-        ]
-        bones = [bone for skeleton in project.skeletons for bone in skeleton.edge_names]
-    return _collected(source, instances).labels(bones)
+        frames = _frames_in(project, source)
+        check_images(source, _embedded_images(frames, source.path))
+        return _labels(source, project, frames)
+
+
+def _embedded_images(frames: Iterable[tuple[int, Any]], package: Path) -> dict[int, LabelledImage]:
+    """The images that a package has of the frames with a person's labels. No other file is opened."""
+    own = [(t, of) for t, of in frames if of.user_instances and of.video.filename == str(package.absolute())]
+    for video in {frame.video for _, frame in own}:
+        video.open()
+    return {t: (f"number {t}", functools.partial(of.video.__getitem__, int(of.frame_idx)), 0, 0) for t, of in own}
 
 
 def videos_named_in(path: Path) -> list[Path]:
@@ -97,7 +102,7 @@ def _own(source: Source, paths: Sequence[str]) -> str:
 
 
 def _frames_in(project: Any, source: Source) -> list[tuple[int, Any]]:
-    """The frames of our video with a person's labels, or else with predictions, each with its number."""
+    """The frames of our video with a person's labels, or all if predictions may count, each with its number."""
     files = photos_in(entry.path, entry.clock).files if (entry := source.entry) and entry.kind == "images" else []
     places, images, paths = {file.stem: t for t, file in enumerate(files)}, dict[int, list[str]](), {}
     for video in project.videos:
@@ -124,18 +129,14 @@ def _frames_in(project: Any, source: Source) -> list[tuple[int, Any]]:
                     raise InputError(f"{source.name} does not fit {source.meta.name}", why)
                 yield places[image.stem] if image else t, frame
 
-    return [of for of in numbered(project.user_labeled_frames) if of[1].user_instances] or list(
-        numbered(project.labeled_frames)
-    )
-
-
-def _points(instance: Any) -> list[tuple[str, float, float, bool]]:
-    places = zip(instance.skeleton.node_names, instance.points["xy"].tolist(), instance.points["visible"], strict=True)
-    return [(node, x, y, bool(visible)) for node, (x, y), visible in places]
+    placed = [(t, frame) for t, frame in numbered(project.user_labeled_frames) if frame.user_instances]
+    tracks = {one.track for _, frame in placed for one in frame.user_instances}
+    needs_predictions = source.predictions or not placed or (None not in tracks and len(project.tracks) > len(tracks))
+    return list(numbered(project.labeled_frames)) if needs_predictions else placed  # predictions can be millions
 
 
 def read_h5(source: Source) -> Labels | None:
-    """Read an analysis file, which has plain arrays. Instances that a person has placed have no score."""
+    """Read an analysis file."""
     if (path := source.path).suffix.lower() != ".h5":
         return None
     if "analysis" not in path.name and (path.with_suffix(".csv").exists() or not importlib.util.find_spec("h5py")):
@@ -144,75 +145,87 @@ def read_h5(source: Source) -> Labels | None:
         if "node_names" not in file:
             return None
         _own(source, [file["video_path"].asstr()[()] if "video_path" in file else ""])
-        axes = json.loads(file["tracks"].attrs.get("dims", '["track", "xy", "node", "frame"]'))
-        xy = file["tracks"][()].transpose([axes.index(axis) for axis in AXES])
-        scores = file["instance_scores"][()] if "instance_scores" in file else np.zeros(xy.shape[:2])
-        scores = scores.T if axes.index("frame") < axes.index("track") else scores
-        nodes, tracks, bones = (
-            np.char.decode(np.array(file.get(f"{name}_names", ()), bytes), "utf-8").tolist()
-            for name in ("node", "track", "edge")
-        )
-        instances = [
-            Instance(
-                t,
-                tracks[k] if tracks else "",
-                math.isfinite(scores[k, t]),
-                [(node, x, y, True) for node, (x, y) in zip(nodes, xy[k, t], strict=True)],
-            )
-            for k, t in np.argwhere(np.isfinite(xy).any(axis=(2, 3))).tolist()
-        ]
-    return _collected(source, instances).labels(map(tuple, bones))
+        sleap_io = require("sleap_io", source.name)
+        return _labels(source, sleap_io.load_analysis_h5(str(path), video=sleap_io.Video("", open_backend=False)))
 
 
 def read_csv(source: Source) -> Labels | None:
-    """Read a table with a row per instance, or per frame with the instances in slots ``inst0``, ``inst1`` ..."""
-    table = source.sheet.find(NAMES, "t")
-    if table is None:
+    """Read a table with a row per point, instance or frame. We decode its cells, since spreadsheets change them."""
+    if (table := source.sheet.find(NAMES, "t")) is None:
         return None
-    columns, slots = (
-        {cell.strip().lower(): k for k, cell in enumerate(table.header)},
-        dict[str, list[tuple[str, int, int]]](),
-    )
-    for k, cell in enumerate(table.header):
-        if (match := re.fullmatch(r"(?i)(inst\d+\.|)(.*)\.x", cell.strip())) and (
-            y := match[0][:-1].lower() + "y"
-        ) in columns:
-            slots.setdefault(match[1].lower(), []).append((match[2], k, columns[y]))
-    instances = []
+    names = [re.sub(r"(?i)^inst\d+\.|[^.]*$", lambda part: part[0].lower(), cell.strip()) for cell in table.header]
+    layouts = {"frames": r"inst\d+\..+\.x", "instances": r".+\.x", "points": "node"}
+    if not (layout := next((key for key, of in layouts.items() if any(re.fullmatch(of, n) for n in names)), None)):
+        return None
+    rows = list(own_rows(source, table).rows())
     with Cells(table) as cells:
-        for line, row in own_rows(source, table).rows() if slots else ():
-            t = cells.frame(row[table.columns["t"]], line)
-            for slot, nodes in slots.items():
-                track, score = columns.get(f"{slot}track"), columns.get("instance.score", columns.get(f"{slot}score"))
-                points = [(node, cells.number(row[x], line), cells.number(row[y], line), True) for node, x, y in nodes]
-                predicted = score is not None and math.isfinite(cells.number(row[score], line))
-                instances.append(Instance(t, "" if track is None else row[track].strip(), predicted, points))
-    return _collected(source, instances).labels() if slots else None
+        columns: dict[str, Any] = {"frame_idx": [cells.frame(row[table.columns["t"]], line) for line, row in rows]}
+        for k, name in enumerate(names):
+            if (kind := name.rpartition(".")[2]) in ("track", "node"):
+                columns[name] = [row[k].strip() or None for _, row in rows]
+            elif kind in ("x", "y", "score"):
+                values = np.array([cells.number(row[k], line) for line, row in rows])
+                # sleap-io would replace the missing score of a person's label by 1.
+                columns[name] = np.nan_to_num(values, nan=math.inf) if kind == "score" else values
+                columns.setdefault(name.removesuffix(kind) + "score", math.inf)
+    columns["instance_score" if layout == "points" else "score"] = columns.pop(
+        "instance.score", columns.get("score", math.inf)
+    )
+    video, data = require("sleap_io", source.name).Video("", open_backend=False), require("pandas", source.name)
+    try:
+        project = require("sleap_io.codecs", source.name).from_dataframe(
+            data.DataFrame(columns), video=video, format=layout
+        )
+    except (LookupError, ValueError) as error:
+        raise InputError(f"{source.name} cannot be read as a table of SLEAP", shown(error)[:120]) from error
+    return _labels(source, project)
 
 
-def _collected(source: Source, instances: list[Instance]) -> Collected:
-    """Collect the manual labels, or the predictions if there are none. Each of SLEAP's tracks is an individual."""
-    instances = [one for one in instances if any(math.isfinite(x) and seen for _, x, _, seen in one.points)]
-    instances = [one for one in instances if not one.predicted] or instances
-    if len({one.t for one in instances}) < len(instances) or len({one.track for one in instances} - {""}) > 1:
-        instances = _identified(instances, source.name)
-    else:  # one animal, whether it has a track in all frames or not
-        name = max((one.track for one in instances), default="")
-        instances = [one._replace(track=name) for one in instances]
+def _labels(source: Source, project: Any, frames: Iterable[tuple[int, Any]] | None = None) -> Labels:
+    """The labels in some frames of a project, by default in all. Each of SLEAP's tracks is an individual."""
+    instances = [
+        Instance(t, str(one.track.name) if one.track else "", _is_predicted(one), one)
+        for t, frame in (((int(of.frame_idx), of) for of in project.labeled_frames) if frames is None else frames)
+        for one in frame.instances
+        if one.n_visible
+    ]
     found = Collected(source)
-    for one in sorted(instances, key=lambda one: one.track):
-        for node, x, y, visible in one.points:
-            found.add(found.point(one.track, node), one.t, x, y, visible)
-    return found
+    for t, track, predicted, one in sorted(_identified(instances, source.name), key=lambda one: one.track):
+        points = one.points
+        scores = points["score"] if predicted and points["score"].any() else np.ones(len(points))
+        for node, (x, y), visible, score in zip(
+            one.skeleton.node_names, points["xy"].tolist(), points["visible"], scores.tolist(), strict=True
+        ):
+            if visible or (math.isfinite(x) and not predicted):
+                status = Status.PREDICTED if predicted else Status.VISIBLE if visible else Status.OCCLUDED
+                found.add(found.point(track, node), t, x, y, status, score)
+    return found.labels(bone for skeleton in project.skeletons for bone in skeleton.edge_names)
+
+
+def _is_predicted(instance: Any) -> bool:
+    """Whether an instance has scores. From exported files, sleap-io reads a person's labels as predictions too."""
+    return hasattr(instance, "score") and bool(
+        0 < instance.score < math.inf or np.isfinite(instance.points["score"]).any()
+    )
+
+
+def _are_several(instances: list[Instance]) -> bool:
+    """Whether these are of several animals. One animal may have a track in only some frames."""
+    has_crowded_frame = len({(one.t, one.predicted) for one in instances}) < len(instances)
+    return has_crowded_frame or len({one.track for one in instances} - {""}) > 1
 
 
 def _identified(instances: list[Instance], file: str) -> list[Instance]:
-    """Keep the instances that have a track. If none has, keep and name those of the fullest frame."""
-    known = [one for one in instances if one.track]
-    if not known:
-        ((t, _),) = Counter(one.t for one in instances).most_common(1)
-        known = [one._replace(track=f"animal-{n}") for n, one in enumerate((of for of in instances if of.t == t), 1)]
+    """Of several animals, keep the instances that have a track. If none has, name those of the fullest frame."""
+    placed = [one for one in instances if not one.predicted]
+    usable = placed if placed and not any(one.track for one in placed) and _are_several(instances) else instances
+    if not _are_several(usable):
+        name = max((one.track for one in usable), default="")
+        known = [one._replace(track=name) for one in usable]
+    elif not (known := [one for one in usable if one.track]):
+        ((t, _),) = Counter(one.t for one in usable).most_common(1)
+        known = [one._replace(track=f"animal-{n}") for n, one in enumerate((of for of in usable if of.t == t), 1)]
     if left := len(instances) - len(known):
-        why = f"{left} of {len(instances)} instances are left out, because they have no track"
+        why = f"{left} of {len(instances)} instances are left out, because labels or predictions have no track"
         log.warning("%s: %s; assign tracks in SLEAP to use them", file, why)
     return known

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import logging
 import re
 from collections import Counter
@@ -14,7 +15,7 @@ from everypoint.data.points.numbers import MISSING
 from everypoint.data.points.ownership import own_rows
 from everypoint.data.points.table import MOST_MB, Table, too_large
 from everypoint.data.points.units import pixel_in, unit_in
-from everypoint.data.points.visibility import Status, Visibility
+from everypoint.data.points.visibility import Status
 from everypoint.data.video.paths import bytes_of
 from everypoint.errors import InputError, some
 
@@ -93,14 +94,15 @@ def _labels(source: Source, tracks: dict[str, list[Spot]], units: tuple[str, str
 def _tracks(table: Table) -> tuple[dict[str, list[Spot]], tuple[str, str] | None]:
     """The spots that no filter has removed, by the number of their track; and the units, if the table has them."""
     tracks: dict[str, list[Spot]] = {}
-    units, visibility = None, Visibility(table)
+    units, heads = None, []
+    for line, row in itertools.islice(table.rows(), HEADS):
+        t, x, y = (row[table.columns[name]].strip() for name in "txy")
+        if not any(map(str.isdigit, t + x)):
+            heads.append(line)
+            units = (unit_in(x), unit_in(y)) if x.startswith("(") or unit_in(x) else units
     with Cells(table) as cells:
-        for index, (line, row) in enumerate(table.rows()):
-            own = {name: row[column].strip() for name, column in table.columns.items()}
-            if index < HEADS and not any(map(str.isdigit, own["t"] + own["x"])):
-                if own["x"].startswith("(") or unit_in(own["x"]):
-                    units = unit_in(own["x"]), unit_in(own["y"])
-            elif visibility.of(row, line) == Status.VISIBLE:
+        for line, own, status in cells.rows(heads):
+            if status == Status.VISIBLE:
                 track = "" if own.get("track", "").lower() in MISSING else own["track"]
                 x, y = cells.number(own["x"], line), cells.number(own["y"], line)
                 tracks.setdefault(track, []).append(Spot(cells.frame(own["t"], line), x, y, own.get("label", "")))

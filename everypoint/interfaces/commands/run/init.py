@@ -55,14 +55,18 @@ def register(subparsers: Any) -> None:
 
 def init(arguments: argparse.Namespace) -> None:
     """Write those files of a project that the working directory lacks."""
+    from snakemake.common import SNAKEFILE_CHOICES
+
     from everypoint.base.artifacts import atomic
 
-    if SNAKEFILE.exists() and IMPORT not in SNAKEFILE.read_text("utf-8", "replace"):
-        raise ConfigError("this folder has another Snakefile", cure="import ours as a module, see docs/experiments.md")
+    snakefile = next((path for path in SNAKEFILE_CHOICES if path.exists()), SNAKEFILE)  # a new one would hide it
+    if snakefile.exists() and IMPORT not in snakefile.read_text("utf-8", "replace"):
+        what = f"this folder has another Snakefile, {snakefile.as_posix()}"
+        raise ConfigError(what, cure="import ours as a module, see docs/experiments.md")
     if CONFIG.exists() and (arguments.videos or arguments.dataset or arguments.chain or arguments.methods):
         raise ConfigError(f"this folder has a {CONFIG} already", cure="edit it, or delete it and repeat the command")
     keys = _keys_of(arguments)
-    files = {CONFIG: _config_text(keys, arguments.chain), SNAKEFILE: _snakefile_text(keys["methods"][0])}
+    files = {CONFIG: _config_text(keys, arguments.chain), snakefile: _snakefile_text(keys["methods"][0])}
     for profile in sorted(workflow_folder().glob("profiles/*/*.yaml")):
         # Keys decide for our rules. The user's own rules keep Snakemake's default triggers.
         text = re.sub(r"(?m)^rerun-triggers:.*\n", "", profile.read_text("utf-8"))

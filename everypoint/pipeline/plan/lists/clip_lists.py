@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import csv
 import glob
 import logging
@@ -43,6 +42,7 @@ SAMPLED_ROWS = 100  # that decide from which folder relative paths start
 _SUFFIXES = "|".join(re.escape(suffix) for suffix in sorted(VIDEO_SUFFIXES | {".tif", ".tiff"}))
 _PATH_AND_LABEL = re.compile(rf"(.*?(?:{_SUFFIXES}))\s+\S.*", re.IGNORECASE)  # as in the lists of Kinetics and UCF101
 _FOLDER_AND_NUMBERS = re.compile(r"(.*?)((?:\s+-?[0-9]+)+)")  # MMAction's folder, number of frames and labels
+_TWO_NUMBERS = re.compile(r"(?<!\S)\d[\d:.,]*s?[ -]+\d[\d:.,]*s?(?!\S)")
 _NO_PATH = "give this name to the column of the videos, or set lists.path to a template such as 'videos/{%s}.mp4'"
 
 logger = logging.getLogger(__name__)
@@ -104,7 +104,7 @@ def _rows_in(file: Path, options: ListOptions) -> Iterator[Row]:
         return _table_rows(json_table(file) if suffix in JSON_SUFFIXES else parquet_table(file), file, options)
     sheet = Sheet(file)
     table = _table_with(sheet, template_fields(options.path)) if options.path else _table_of(sheet)
-    return _table_rows(text_table(table), file, options) if table else _plain_rows(sheet)
+    return _table_rows(text_table(table), file, options) if table else _plain_rows(sheet, options)
 
 
 def _empty(file: Path) -> InputError:
@@ -195,16 +195,8 @@ def _table_rows(table: ListTable, file: Path, options: ListOptions) -> Iterator[
             return record.text(column)
         return fill_template(template, {field: record.text(written) for field, written in fields.items()})
 
-    def duration_of(record: Record) -> float | None:
-        from everypoint.data.video.decoding.ffmpeg import probe
-
-        for base in (str(file.parent), os.curdir):
-            with contextlib.suppress(InputError):
-                return probe(Path(_located(cell(record, path, options.path), base))).duration
-        return None
-
     own = set(filter(None, (path, name, queries, join)))
-    ranges = range_columns(table, options, {*own, *in_path.values()}, duration_of)
+    ranges = range_columns(table, options, {*own, *in_path.values()})
     own |= {column.name for column in ranges if column.unit == FRAMES and plain(column.name) in ("start", "end")}
     others = {column: table.values(column) for column in table.header if column not in own}
     for number, record in enumerate(table.records):
@@ -223,7 +215,7 @@ def _table_rows(table: ListTable, file: Path, options: ListOptions) -> Iterator[
             )
 
 
-def _plain_rows(sheet: Sheet) -> Iterator[Row]:
+def _plain_rows(sheet: Sheet, options: ListOptions) -> Iterator[Row]:
     """The paths of a list without a header. Lines above the first path are titles."""
     lines = [(number, text.strip()) for number, text in enumerate(sheet.lines(), 1)]
     lines = [(number, text) for number, text in lines if text.strip(SEPARATORS + '" ') and not text.startswith("#")]
@@ -234,9 +226,12 @@ def _plain_rows(sheet: Sheet) -> Iterator[Row]:
     if first:
         titles = shown(some([path for _, path, _ in paths[:first]]))
         logger.warning("%s: %s is no video, and is taken as a title", sheet.name, titles)
-    if any(more for _, _, more in paths[first:]):
-        logger.warning("%s has no header such as path,name,start,end, so no ranges are read", sheet.name)
-    for number, path, more in paths[first:]:
+    for (number, path, more), (_, text) in zip(paths[first:], lines[first:], strict=True):
+        is_mmaction = _FOLDER_AND_NUMBERS.fullmatch(text) and not _PATH_AND_LABEL.fullmatch(text)
+        if options.unit != "ignore" and _TWO_NUMBERS.search(" ".join(more)) and not is_mmaction:
+            why = f"the numbers in line {number} may be a range or labels"
+            cure = "add a header such as path,start,end, or set lists.unit to ignore if they are labels"
+            raise InputError(f"{sheet.name} has no header", why, cure)
         columns = {f"column_{place}": value for place, value in enumerate(more, 1)}
         yield Row(f"line {number} of {sheet.name}", path, listing=Listing(columns=columns))
 

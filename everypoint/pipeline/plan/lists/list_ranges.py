@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import logging
 import re
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 from typing import Any, NamedTuple
 
 from everypoint.config.base import TIME, seconds_in
@@ -15,7 +15,7 @@ from everypoint.errors import InputError, nearest, shown, some
 from everypoint.pipeline.plan.lists.list_tables import ListTable, Record
 
 FRAMES, SECONDS, MILLISECONDS = "frames", "seconds", "milliseconds"
-ROLES = {"start": "start|begin|first|from|onset", "end": "end|stop|to", "last": "last", "duration": "duration"}
+ROLES = {"start": "start|begin|first|from|onset", "end": "end|stop|to|offset", "last": "last", "duration": "duration"}
 UNITS = {
     FRAMES: "frames?(?:idx|index|id|number|num|no)?",
     SECONDS: "(?:time(?:stamp)?)?(?:in)?(?:seconds?|secs?|s)|time(?:stamp)?|ts?",
@@ -23,13 +23,10 @@ UNITS = {
 }
 MIN_FRACTION_SHARE = 0.2  # of the values of columns without a unit; fewer fractions are mistakes among frames
 MAX_TIME = 1e9  # larger values are dates, in seconds since 1970
-_ONLY_WITH_UNIT = ("from", "to", "begin", "onset")
+_ONLY_WITH_UNIT = ("from", "to", "begin", "onset", "offset")
 # Words such as "stops", "send" and "tot", which only look like a role with a unit of one letter.
 _ORDINARY_WORD = re.compile("(?:{0})[st]|s(?:{0})".format("|".join(ROLES.values())))
-_SUSPECT_WORD = re.compile(
-    r"(start|end|stop|begin|quer).*|.*start|first|last|from|to|until|in|out|(on|off)set|[tf][012]"
-    r"|(segment|range|span|interval|window|time|timestamp|timecode)s?"
-)
+_RANGE_WORDS = re.compile("start|end|stop|begin|first|last|from|to|until|in|out|onset|offset|[tf][012]|length|len")
 _FRAME = re.compile(r"([0-9]{1,9})(?:[.,]0{0,2})?")  # pandas writes 10.0 in columns with gaps; 1.000 may be a thousand
 _THOUSANDS = re.compile(r"[1-9][0-9]{0,2}[.,][0-9]{3}")
 _BOUND = r"""\s*["']?\d[\d:.]*s?["']?\s*"""
@@ -48,16 +45,13 @@ class RangeColumn(NamedTuple):
     unit: str
 
 
-def range_columns(
-    table: ListTable, options: ListOptions, taken: Collection[str], duration_of: Callable[[Record], float | None]
-) -> list[RangeColumn]:
-    """The columns from which ranges are read, those in frames first. Others that look like ranges get a warning.
+def range_columns(table: ListTable, options: ListOptions, taken: Collection[str]) -> list[RangeColumn]:
+    """The columns from which ranges are read, those in frames first. Raises :class:`InputError` if they are unclear.
 
     Args:
         table: the list.
         options: may name the columns and their unit.
         taken: columns with another meaning. If a range is part of the path, as in Kinetics, the file is cut already.
-        duration_of: the length of a row's video in seconds, which is looked up only if the unit is in doubt.
     """
     if options.unit == "ignore":
         return []
@@ -68,17 +62,11 @@ def range_columns(
     if options.unit != "auto":
         columns = _in_unit(found, options.unit)
     elif bare := [column for column in found if not column.unit and column.role != "duration"]:
-        unit = _inferred_unit(table, bare, duration_of)
+        unit = _inferred_unit(table, bare)
         columns = [column._replace(unit=unit) if column in bare else column for column in found]
     columns = _one_per_end(columns)
-    known = {column.name for column in (columns if options.unit == "auto" else found)}
-    roles = {column.role for column in columns}
-    unread = [name for name in free if name not in known and _is_suspect(name, roles)]
-    reason = f"{table.name}: these columns are not read as ranges; write one row per range, with its start and end"
-    report(Notice(reason, name) for name in free if name not in (*known, *unread) and _has_pairs(table, name))
-    if unread and not (options.start and options.end):
-        cure = "name the columns of ranges with lists.start and lists.end, and call that of points queries"
-        logger.warning("%s: the column %s is not read as a range; %s.", table.name, shown(some(unread, 4)), cure)
+    if not (options.start or options.end) and len({column.role for column in columns}) < 2:
+        _refuse_unread(table, [name for name in free if name not in (column.name for column in found)], len(columns))
     return sorted(columns, key=lambda column: column.unit != FRAMES)
 
 
@@ -119,19 +107,22 @@ def _recognised(name: str) -> RangeColumn | None:
     return None
 
 
-def _has_pairs(table: ListTable, column: str) -> bool:
-    """Whether cells look like whole ranges: video2dataset's ``[[0.5, 1.5], [2, 3]]``, or ``0:05-0:10``."""
-    cells = itertools.islice(filter(None, (record.text(column) for record in table.records)), SAMPLED_CELLS)
-    return not _OTHER_PAIRS.search(column) and any(_PAIR.match(cell[:200]) for cell in cells)
-
-
-def _is_suspect(name: str, roles: set[str]) -> bool:
-    """Whether a name suggests a range, in a list from which columns with these roles are read already."""
-    words, lacks_end = _words(name), roles == {"start"}
-    if len(roles) > 1:  # beside a whole range, a single time is an event, such as EPIC-KITCHENS' narration_timestamp
-        words = [word for word in words if word not in ("time", "timestamp")]
-    is_length = not {"duration", "length", "len", "frames"}.isdisjoint(words)
-    return (lacks_end and is_length) or (words[-1:] != ["id"] and any(map(_SUSPECT_WORD.fullmatch, words)))
+def _refuse_unread(table: ListTable, others: Sequence[str], ends_read: int) -> None:
+    """Raise :class:`InputError` if a list from which no whole range is read seems to have one in ``others``."""
+    cells = {
+        name: list(itertools.islice(filter(None, (of.text(name) for of in table.records)), SAMPLED_CELLS))
+        for name in others
+    }
+    pairs = [
+        name for name in others if not _OTHER_PAIRS.search(name) and any(_PAIR.match(of[:200]) for of in cells[name])
+    ]
+    named = (name for name in others if any(map(_RANGE_WORDS.fullmatch, _words(name)[-2:])))
+    ends = [name for name in named if cells[name] and all(map(TIME.fullmatch, cells[name]))]
+    if pairs or (ends and len(ends) + ends_read > 1):
+        cure = "write one row per range" if pairs else "name its columns with lists.start and lists.end"
+        what = f"{table.name}: the column {shown(some(pairs or ends, 4))} is not read as a range"
+        raise InputError(what, cure=f"{cure}, or set lists.unit to ignore to track whole videos")
+    report(Notice(f"{table.name}: these columns are not read as a range; lists.start names one", name) for name in ends)
 
 
 def _one_per_end(columns: Sequence[RangeColumn]) -> list[RangeColumn]:
@@ -147,13 +138,13 @@ def _one_per_end(columns: Sequence[RangeColumn]) -> list[RangeColumn]:
     ]
 
 
-def _inferred_unit(table: ListTable, bare: Sequence[RangeColumn], duration_of: Callable[[Record], float | None]) -> str:
+def _inferred_unit(table: ListTable, bare: Sequence[RangeColumn]) -> str:
     """The unit of columns whose names have none. Whole numbers are frames."""
     if all(record.text(column.name).isdigit() for record in table.records for column in bare):
         return FRAMES
-    cells = [(record.text(column.name), record) for record in table.records if not record.problem for column in bare]
-    valid = [(text, record) for text, record in cells if TIME.fullmatch(text)]
-    fractions = [text for text, _ in valid if not _FRAME.fullmatch(text)]
+    cells = [record.text(column.name) for record in table.records if not record.problem for column in bare]
+    valid = [text for text in cells if TIME.fullmatch(text)]
+    fractions = [text for text in valid if not _FRAME.fullmatch(text)]
     names = shown(" and ".join(column.name for column in bare))
     if fractions and len(fractions) >= MIN_FRACTION_SHARE * len(valid):
         may_be_grouped = table.separator and (table.separator != "," or "," in fractions[0])
@@ -161,13 +152,14 @@ def _inferred_unit(table: ListTable, bare: Sequence[RangeColumn], duration_of: C
             why = f"{fractions[0]!r} may be seconds or thousands of frames"
             cure = "set lists.unit to seconds, or write frames in digits alone"
             raise InputError(f"{names} of {table.name} cannot be read", why, cure)
-    elif not valid or any(text.isdigit() for text, _ in valid):
+    elif not valid or any(map(str.isdigit, valid)):
         return FRAMES
-    elif not fractions:  # 3.0 and 6.0 are seconds, or frames that were converted to floats
-        latest, record = max(valid, key=lambda cell: seconds_in(cell[0]))
-        if not all(text for text, _ in cells) or seconds_in(latest) > (duration_of(record) or 0) + 1:
-            logger.warning("%s: %s are read as frames; set lists.unit if they are seconds.", table.name, names)
-            return FRAMES
+    elif not fractions and all(cells):
+        why = f"{valid[0]!r} may be seconds, or a frame that was converted to a decimal number"
+        raise InputError(f"{names} of {table.name} cannot be read", why, "set lists.unit to seconds or frames")
+    elif not fractions:  # pandas writes whole numbers so in a column with gaps
+        logger.warning("%s: %s are read as frames; set lists.unit if they are seconds.", table.name, names)
+        return FRAMES
     if not any(":" in text for text in fractions):
         logger.warning("%s: %s are read as seconds; set lists.unit if they are frames.", table.name, names)
     return SECONDS

@@ -33,7 +33,6 @@ def test_the_usual_columns_give_the_same_box_however_they_are_saved(text, read, 
 @pytest.mark.parametrize(
     ("text", "mark", "warning"),
     [
-        ("id,t,x,y,w,h\n7,2,20,10,40,30", BOX, "x,y,w,h is read as the upper left corner"),
         ("id,t,cx,cy,w,h,angle\n7,2,40,25,40,30,5", BOX, "from cx,cy,w,h, without angle"),
         ("id,t,x,y,radius,note\n7,2,20,10,5,a", Mark("7", 2, 20, 10), "x,y is read as a click, without radius;"),
         ("t,xmin,ymin,breite,hoehe\n2,1,2,3,4", Mark("1", 2, 1, 2), "xmin,ymin is read as a click"),
@@ -49,6 +48,7 @@ def test_nothing_is_assumed_or_dropped_silently(text, mark, warning, read, caplo
 @pytest.mark.parametrize(
     ("text", "sentence"),
     [
+        ("id,t,x,y,w,h\n7,2,20,10,40,30", "x,y,w,h may start with a corner or a centre; call"),
         ("t,x,y,w,h\n2,.2,.2,.1,.1", "x,y,w,h may start with a corner or a centre; call"),
         ("t,left,top,breite,height\n2,1,2,3,4", "it has height beside left,top"),
         ("t,x1,y1,x2,y2,x3,y3,x4,y4\n2,1,2,3,4,5,6,7,8", "x3,y3,x4,y4"),

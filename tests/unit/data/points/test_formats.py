@@ -141,6 +141,21 @@ def test_collected_data(read, data):
     assert read(data) == {"nose": [(2, 2, 2.5), (7, 3.75, 4.5)], "tail": [(2, 20.5, 30.5)]}
 
 
+def test_the_third_column_of_lightning_pose(video):
+    text = "scorer,a,a,a\nbodyparts,paw,paw,paw\ncoords,x,y,visible\n"
+    rows = enumerate(["3,4,2", "5,6,1", "0,0,0", ",,1", "7,8,"])
+    text += "".join(f"labeled-data/clip/img{t}.png,{cells}\n" for t, cells in rows)
+    found = places_of(read_labels(video.with_name("a.csv"), META, text=text))["paw"]
+    assert [(place.t, place.visible, place.until) for place in found] == [
+        (0, True, None),
+        (1, False, 1),
+        (3, False, 3),
+        (4, True, None),
+    ]
+    with pytest.raises(InputError, match="line 4 .*visible is 3"):
+        read_labels(video.with_name("a.csv"), META, text=text.replace("3,4,2", "3,4,3"))
+
+
 def test_unlikely_predictions_are_no_labels(read):
     text = "scorer,net,net,net\nbodyparts,nose,nose,nose\ncoords,x,y,likelihood\n0,1,1,0.1\n1,2,2,0.9\n"
     assert read(text) == {"nose": [(1, 2.5, 2.5)]}

@@ -78,10 +78,12 @@ def test_a_row_of_tracks_csv_gives_its_own_track_again(tmp_path):
     first = clip.track([(0, 30, 20)], ["nose"])
     first.export("csv", tmp_path / "tracks.csv")
     row = pandas.read_csv(tmp_path / "tracks.csv").iloc[[2]]
-    for columns in (row.columns, ["source_frame", "x", "y"], ["t", "x", "y"]):
+    for columns in (row.columns, ["source_frame", "x", "y"]):
         np.testing.assert_allclose(clip.track(row[columns]).queries, [(2, *first.xy[2, 0])], atol=EXACT_PX)
-    with pytest.raises(InputError, match="ambiguous.*source_frame"):
-        clip.track(row.drop(columns="source_frame"))
+    for unclear in (row.drop(columns="source_frame"), row[["t", "x", "y"]]):
+        with pytest.raises(InputError, match="ambiguous.*source_frame"):
+            clip.track(unclear)
+    assert clip.track(row[["t", "x", "y", "id"]].assign(t=6)).queries[0, 0] == 2  # frame 6 of the video
 
 
 def saved(rows, draw):
@@ -133,10 +135,27 @@ def test_other_ways_to_mark_a_row(columns, cells, expected):
 
 
 @pytest.mark.parametrize(
+    ("column", "cell", "is_named"),
+    [
+        *[("score", "0", True), ("Score", "85", True), ("occluded_by", "hand", True), ("ocluded", "1", True)],
+        *[("note", "hidden", False), ("quality", "unsure", False), ("covered", "1", False), ("lost2", "1", False)],
+        *[("status", "grooming", False), ("food_found", "0", False)],
+    ],
+)
+def test_a_users_own_column_changes_no_label(column, cell, is_named, caplog):
+    assert labels_in(f"t,id,x,y,{column}\n0,a,10,20,{cell}\n5,a,12,20,{cell}\n") == [(0, 10, True), (5, 12, True)]
+    assert (f"the column {column!r} is ignored" in caplog.text) == is_named
+
+
+@pytest.mark.parametrize("column", ["Confidence", "valid", "FOUND"])
+def test_a_column_that_removes_a_label_is_named(column, caplog):
+    assert (5, 12, True) not in labels_in(f"t,id,x,y,{column}\n0,a,10,20,1\n5,a,12,20,0\n")
+    assert f"rows that the column {column!r} marks are no labels" in caplog.text
+
+
+@pytest.mark.parametrize(
     ("text", "why"),
     [
-        ("t,x,y,occluded_by\n0,10,20,hand\n", "'occluded_by' of points.csv is unclear"),
-        ("t,x,y,ocluded\n0,10,20,1\n", "'ocluded' of points.csv is unclear"),
         ("t,x,y,occluded\n0,10,20,0.4\n", "line 2 .*occluded is '0.4', but it must be 1 or 0"),
         ("t,x,y,visible\n0,10,20,x\n", "visible is 'x'"),
         ("t,x,y,confidence\n0,10,20,85\n", "confidence is '85', but it must be from 0 to 1"),

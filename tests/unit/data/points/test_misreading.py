@@ -147,12 +147,12 @@ def test_a_project_of_another_video_counts_only_under_this_videos_name(read, tmp
     assert read(project(tmp_path / "b.slp", (f"{tmp_path.name}-clip.mp4", 1, "", 3, False)))  # as we export it
 
 
-@pytest.mark.parametrize("form", ["frames", "instances", "matlab", "standard"])
+@pytest.mark.parametrize("form", ["frames", "instances", "points", "matlab", "standard"])
 def test_exports_of_sleap_io_keep_the_animals_apart(read, tmp_path, form):
     frames = (1, [("a", 1, True), ("b", 30, True)]), (2, [("b", 31, True), ("a", 2, True)])
     for name in ("clip", "other"):
         labels = labels_of(f"/data/{name}.mp4", *frames)
-        if form in ("frames", "instances"):
+        if form in ("frames", "instances", "points"):
             labels.videos.append(sleap_io.Video("b.mp4", open_backend=False))  # a single one is not named
             sleap_io.save_csv(labels, str(tmp_path / f"{name}-a.csv"), format=form)
         else:

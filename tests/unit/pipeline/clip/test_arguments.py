@@ -54,9 +54,10 @@ def test_other_forms_of_points(caplog):
     tensor = torch.tensor(rows, dtype=torch.bfloat16, requires_grad=True)
     columns = {"y": tensor[:, 2], "x": tensor[:, 1], "t": 0}
     for points in (tensor, list(tensor), iter(rows), pandas.DataFrame(rows), dict(enumerate(rows)), columns):
-        request = request_of(points, start=1)
+        request = request_of(points, start=int(points is not columns))
         assert (request.queries.tolist(), request.ids) == (rows, ["0", "1"])
-    assert caplog.text.count("counts the frames in use") == 1
+    with pytest.raises(InputError, match="only t, x and y is ambiguous"):
+        request_of(columns, start=1)
     with pytest.raises(InputError, match="from 0 to 1"):
         request_of(tensor / 64)
     request_of([(0, 0.5, 0.5)])

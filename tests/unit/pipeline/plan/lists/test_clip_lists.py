@@ -12,7 +12,6 @@ from everypoint.errors import EverypointError
 from everypoint.pipeline.plan.lists.naming import source_text
 from everypoint.pipeline.plan.lists.selection import select
 from everypoint.pipeline.plan.make import make_plan
-from tests.unit.data.video.clips import encode, pattern
 
 TABLE = "path,name,start,end,queries\ndata/a.mp4,,,,\ndata/día 2/b.mp4,grasp,10,30,q.csv\n"
 
@@ -151,18 +150,52 @@ def test_times(header, cells, options):
     assert listings(f"path,{header}\ndata/a.mp4,{cells}\n", **options)[0][:4] == (None, None, 1.5, 63)
 
 
-def test_whole_decimal_numbers_are_seconds_if_the_video_is_that_long(caplog):
-    encode(Path("b.mkv"), pattern(30))
-    assert listings("path,start,end\nb.mkv,1.0,3.0\n")[0][:4] == (None, None, 1, 3)
-    assert listings("path,start,end\nb.mkv,10.0,30.0\n")[0][:4] == (10, 30, None, None)
-    assert caplog.text.count("set lists.unit") == 2
+def test_whole_decimal_numbers_need_a_unit():
+    text = "path,start,end\ndata/a.mp4,1.0,3.0\n"
+    with pytest.raises(EverypointError, match="'1.0' may be seconds.*set lists.unit"):
+        listings(text)
+    assert listings(text, unit="seconds")[0][:4] == (None, None, 1, 3)
+    assert listings(text, unit="frames")[0][:4] == (1, 3, None, None)
 
 
 @pytest.mark.slow_repeats
-@pytest.mark.parametrize("column", ["clip_start", "from", "t0", "segment", "Onset", "timestamps", "length"])
-def test_a_column_like_a_range_is_named(column, caplog):
-    listings(f"path,start,{column},label\ndata/a.mp4,1,2,x\n")
-    assert f"the column {column} is not read" in caplog.text
+@pytest.mark.parametrize(
+    "header", ["onset,offset", "From,To", "t0,t1", "clip_start,clip_end", "start,length", "in,out"]
+)
+def test_a_range_that_is_not_read_is_refused(header):
+    text, (start, end) = f"path,{header}\ndata/a.mp4,1,5\n", header.split(",")
+    with pytest.raises(EverypointError, match=f"{end} is not read as a range.*lists.start"):
+        listings(text)
+    assert listings(text, start=start, end=end)[0][:2] == (1, 5)
+    assert not listings(text, unit="ignore")[0].is_range
+
+
+def test_a_cell_with_ranges_is_refused():
+    with pytest.raises(EverypointError, match="clips is not read as a range.*one row per range"):
+        listings('path,clips\ndata/a.mp4,"[[0.5, 1.5], [2, 3]]"\n')
+
+
+@pytest.mark.slow_repeats
+@pytest.mark.parametrize(
+    ("header", "cells"),
+    [
+        ("from,to", "kitchen,hall"),
+        ("start_date,end_date", "2024-05-03,2024-05-04"),
+        ("segment,timestamp,offset", "3,17,2"),
+        ("size", '"[640, 480]"'),
+    ],
+)
+def test_labels_that_resemble_a_range_are_left_alone(header, cells):
+    (listing,) = listings(f"path,{header}\ndata/a.mp4,{cells}\n")
+    assert (listing.is_range, list(listing.columns)) == (False, header.split(","))
+
+
+@pytest.mark.slow_repeats
+@pytest.mark.parametrize("row", ["data/a.mp4,2,6", "data/a.mp4 2 6", "data/a.mp4;0:05-0:10", "data/a.mp4\t1,5\t3\trun"])
+def test_a_list_without_a_header_cannot_have_ranges(row):
+    with pytest.raises(EverypointError, match="has no header.*line 2 may be a range"):
+        listings(f"data/c.mp4\n{row}\n")
+    assert len(listings("", unit="ignore")) == 2
 
 
 def test_all_formats_give_the_same_clips():

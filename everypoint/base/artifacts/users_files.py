@@ -1,0 +1,108 @@
+"""Write among a user's files without losing their content.
+
+A hidden record beside a file tells what everypoint has written there. Everything else is the user's: it is replaced
+only on request, and then a copy with the ending ``.before`` stays.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import itertools
+import logging
+import os
+import shutil
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Any, TypeVar
+
+from everypoint.base.artifacts import atomic
+from everypoint.errors import ArtifactError, InputError, shown, some
+
+Key = tuple[str, int, str]  # of a row: the name of its point or object, its frame, and its kind
+Row = TypeVar("Row")
+
+logger = logging.getLogger(__name__)
+
+
+@contextlib.contextmanager
+def writing(path: str | os.PathLike[str], *, overwrite: bool = False) -> Iterator[None]:
+    """Guard a block that writes a whole file. It may replace a file that such a block wrote, unless that was changed.
+
+    Raises :class:`InputError` for any other existing file, except with ``overwrite``, which keeps a copy of it.
+    """
+    path = Path(path)
+    if path.is_file() and _read_record(path).get("sha256") != _sha256(path):
+        if not overwrite:
+            cure = "delete it first, name another file, or pass --overwrite (in Python overwrite=True)"
+            raise InputError(f"{shown(path)} already exists", cure=cure)
+        keep_copy(path)
+    yield
+    if path.is_file():
+        atomic.write_json(_record_of(path), {"sha256": _sha256(path)})
+
+
+@contextlib.contextmanager
+def merging(
+    table: Path, rows: Mapping[Key, Row], source: Path, new: Mapping[Key, Row], *, overwrite: bool = False
+) -> Iterator[dict[Key, Row]]:
+    """Merge the ``new`` rows of the file ``source`` into the ``rows`` of a table. The block writes the result.
+
+    This is a three-way merge, whose base is what earlier imports wrote. Those rows follow their source, and what a
+    person has added, changed or deleted stays, except with ``overwrite``. Rows are compared by their ``repr``.
+    """
+    record, origin = _read_record(table).get("rows", {}) if rows else {}, str(source.resolve())
+    old_names, new_names = {key[0] for key in rows}, {key[0] for key in new}
+    old_digests, new_digests = ({key: _digest(row) for key, row in of.items()} for of in (rows, new))
+    result, conflicts, renamed = dict(rows), [], set(new_digests.values())
+    for key in rows.keys() - new.keys():
+        if record.get(repr(key)) == [origin, old_digests[key]] and (key[0] in new_names or old_digests[key] in renamed):
+            del result[key]
+    for key, digest in new_digests.items():
+        imported = record.get(repr(key), ["", ""])[1]
+        is_edited = key[0] in old_names and old_digests.get(key, "") not in (imported, digest)
+        if is_edited and key in rows and digest != imported:
+            conflicts.append(f"{key[0]} in frame {key[1]}")
+        if overwrite or not is_edited:
+            result[key] = new[key]
+        record[repr(key)] = [origin, digest]
+    if conflicts and not overwrite:
+        message = "%s keeps its own rows for %s; --overwrite takes those of %s"
+        logger.warning(message, shown(table.name), shown(some(conflicts, 3)), shown(source.name))
+    if lost := sum(key not in result or _digest(result[key]) != old_digests[key] for key in rows):
+        copy = f"; the former table is {shown(keep_copy(table).name)}" if table.is_file() else ""
+        logger.warning("%s: %d of its rows are replaced or removed%s", shown(table.name), lost, copy)
+    yield result
+    atomic.write_json(_record_of(table), {"rows": record})
+
+
+def keep_copy(path: Path) -> Path:
+    """Copy a file to a free name with the ending ``.before``, and return that path."""
+    names = (path.with_name(f"{path.name}.before{n or ''}") for n in itertools.count())
+    with atomic.atomic_path(copy := next(name for name in names if not name.exists())) as temporary:
+        shutil.copyfile(path, temporary)
+    return copy
+
+
+def _record_of(path: Path) -> Path:
+    return path.with_name(f".{path.name}.everypoint")
+
+
+def _read_record(path: Path) -> dict[str, Any]:
+    """What everypoint has written into a file. Without a readable record, all of it is the user's."""
+    with contextlib.suppress(ArtifactError):
+        if isinstance(record := atomic.read_json(_record_of(path)), dict):
+            return record
+    return {}
+
+
+def _sha256(path: Path) -> str:
+    try:
+        with path.open("rb") as file:
+            return hashlib.file_digest(file, "sha256").hexdigest()
+    except OSError as error:
+        raise atomic.disk_error(path, error) from error
+
+
+def _digest(row: object) -> str:
+    return hashlib.blake2b(repr(row).encode(), digest_size=8).hexdigest()
