@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -17,6 +17,7 @@ from everypoint.data.video.paths import VIDEO_SUFFIXES, is_image_name
 from everypoint.data.video.sources import badja
 from everypoint.data.video.sources.discover import Entry, discover, without_priors
 from everypoint.data.video.sources.names import with_label
+from everypoint.data.video.sources.notices import Notice, report
 from everypoint.data.video.sources.recorded import read_sources
 from everypoint.errors import ConfigError, InputError, nearest, shown
 from everypoint.pipeline.plan.combinations import check_combinations
@@ -48,6 +49,7 @@ def make_plan(
     cache = None if cache is None else Path(cache)
     if entries is None:
         entries = _listed_entries(config, cache) if is_selection(config) else _found_entries(config, cache)
+        _warn_of_unlabelled(entries)
     found, config = with_clocks(config, entries), with_ranges(config, entries)
     found = without_priors(found, depth_folders(runs))
     videos = Videos(config, {entry.name: entry for entry in found}, cache)
@@ -61,6 +63,13 @@ def make_plan(
             what = f"{source}: a shot of {parent} would have the name of the video {name}"
             raise ConfigError(what, cure="rename one of the two")
     return Plan(config, videos, runs)
+
+
+def _warn_of_unlabelled(entries: Sequence[Entry]) -> None:
+    """Name the videos that have no points of their own, if others have."""
+    if any(entry.queries for entry in entries):
+        reason = "Other videos have labels, but these have none and get a grid of points"
+        report(Notice(reason, entry.name) for entry in entries if not (entry.queries or entry.is_annotated))
 
 
 def _found_entries(config: Config, cache: Path | None, known: Collection[str] = ()) -> list[Entry]:

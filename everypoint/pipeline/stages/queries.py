@@ -26,7 +26,7 @@ from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.objects import objects_in
-from everypoint.pipeline.clip.queries import Queries, grid_queries, masks_of, place_points, refill_of
+from everypoint.pipeline.clip.queries import Queries, grid_in_masks, grid_queries, masks_of, place_points, refill_of
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.stages.framework.declaration import ENTRY, SHOT, Frames, Inputs, Stage, Step
 
@@ -38,19 +38,13 @@ logger = logging.getLogger(__name__)
 
 def default_queries(entry: Entry, meta: VideoMeta, options: QueryOptions) -> Queries:
     """The grid of a video without queries of its own, inside its mask where it has one."""
-    from everypoint.data.video.sidecars import read_mask
-
-    mask, path = None, entry.mask if options.mask == "auto" else None
+    path = entry.mask if options.mask == "auto" else None
     is_later_range = entry.listing.is_range and meta.start > 0
     if path and path.is_file() and is_later_range:
         cure = "if it marks something that moves, give one mask per frame in a folder"
         logger.warning("the mask %s is applied at frame %d of its video; %s", shown(path.name), meta.start, cure)
-    if path and not (options.random or options.every):
-        source_frame = meta.start + options.query_frame * meta.stride
-        mask = read_mask(entry, source_frame, meta.original_size)
-        if mask is None:
-            logger.warning("%s has no mask for frame %d; the whole frame is tracked", entry.name, source_frame)
-    return grid_queries(meta, options.grid, options.query_frame, mask)
+    mask = None if options.random or options.every else path
+    return grid_in_masks(meta, options, masks_of(mask, entry, meta, meta.original_size))
 
 
 def collect(

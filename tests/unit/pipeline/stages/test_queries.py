@@ -89,6 +89,18 @@ def test_a_grid_stays_inside_the_mask(folder):
         stage.collect(masked, meta(), QueryOptions(grid=6), EvaluateOptions())
 
 
+def test_a_grid_starts_in_the_nearest_frame_that_has_a_mask(folder):
+    mask = np.zeros((40, 60), np.uint8)
+    mask[:, 30:] = 255
+    (folder / "clip.mask").mkdir()
+    cv2.imwrite(str(folder / "clip.mask" / sorted((folder / "clip").iterdir())[5].name), mask)
+    masked = entry(folder, mask=folder / "clip.mask")
+    (queries, _, _), _, _, _ = stage.collect(masked, meta(), QueryOptions(grid=6), EvaluateOptions())
+    assert (len(queries), set(queries[:, 0]), queries[:, 1].min()) == (12, {5}, 35)
+    with pytest.raises(InputError, match="marks nothing in the frames in use"):
+        stage.collect(masked, meta(frames=4), QueryOptions(grid=6), EvaluateOptions())
+
+
 def test_a_query_frame_outside_the_video(folder):
     with pytest.raises(InputError, match="clip has no frame 6 to query: 6 are used; lower query_frame"):
         stage.collect(entry(folder), meta(), QueryOptions(query_frame=6), EvaluateOptions())

@@ -271,3 +271,11 @@ def test_rows_with_different_names_are_different_recordings():
 def test_ambiguous_recordings_are_refused(text, why):
     with pytest.raises(EverypointError, match=why):
         recordings(text)
+
+
+def test_videos_that_get_a_grid_beside_labelled_ones_are_named(caplog):
+    make_plan({"videos": ["data/a.mp4", "data/c.mp4"]}, "x")
+    assert "grid" not in caplog.text
+    Path("data/a.queries.csv").write_text("t,x,y\n0,1,1\n")
+    make_plan({"videos": ["data/a.mp4", "data/c.mp4"]}, "x")
+    assert "have none and get a grid of points: c." in caplog.text
