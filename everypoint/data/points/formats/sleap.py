@@ -26,6 +26,7 @@ from everypoint.errors import InputError, require
 
 MOST_POINTS = 5_000_000  # as many as the largest table has rows; the bytes of embedded images do not count
 NAMES = {"t": ["frameidx"]}
+LAYOUTS = {"frames": re.compile(r"inst\d+\..+\.x"), "instances": re.compile(r".+\.x"), "points": re.compile("node")}
 
 log = logging.getLogger(__name__)
 
@@ -154,8 +155,8 @@ def read_csv(source: Source) -> Labels | None:
     if (table := source.sheet.find(NAMES, "t")) is None:
         return None
     names = [re.sub(r"(?i)^inst\d+\.|[^.]*$", lambda part: part[0].lower(), cell.strip()) for cell in table.header]
-    layouts = {"frames": r"inst\d+\..+\.x", "instances": r".+\.x", "points": "node"}
-    if not (layout := next((key for key, of in layouts.items() if any(re.fullmatch(of, n) for n in names)), None)):
+    layout = next((key for key, column in LAYOUTS.items() if any(map(column.fullmatch, names))), None)
+    if layout is None:
         return None
     rows = list(own_rows(source, table).rows())
     with Cells(table) as cells:
@@ -168,14 +169,12 @@ def read_csv(source: Source) -> Labels | None:
                 # sleap-io would replace the missing score of a person's label by 1.
                 columns[name] = np.nan_to_num(values, nan=math.inf) if kind == "score" else values
                 columns.setdefault(name.removesuffix(kind) + "score", math.inf)
-    columns["instance_score" if layout == "points" else "score"] = columns.pop(
-        "instance.score", columns.get("score", math.inf)
-    )
-    video, data = require("sleap_io", source.name).Video("", open_backend=False), require("pandas", source.name)
+    score = columns.pop("instance.score", columns.get("score", math.inf))
+    columns["instance_score" if layout == "points" else "score"] = score
+    sleap_io, codecs, pandas = (require(name, source.name) for name in ("sleap_io", "sleap_io.codecs", "pandas"))
     try:
-        project = require("sleap_io.codecs", source.name).from_dataframe(
-            data.DataFrame(columns), video=video, format=layout
-        )
+        video = sleap_io.Video("", open_backend=False)
+        project = codecs.from_dataframe(pandas.DataFrame(columns), video=video, format=layout)
     except (LookupError, ValueError) as error:
         raise InputError(f"{source.name} cannot be read as a table of SLEAP", shown(error)[:120]) from error
     return _labels(source, project)
@@ -183,9 +182,10 @@ def read_csv(source: Source) -> Labels | None:
 
 def _labels(source: Source, project: Any, frames: Iterable[tuple[int, Any]] | None = None) -> Labels:
     """The labels in some frames of a project, by default in all. Each of SLEAP's tracks is an individual."""
+    frames = ((int(frame.frame_idx), frame) for frame in project.labeled_frames) if frames is None else frames
     instances = [
         Instance(t, str(one.track.name) if one.track else "", _is_predicted(one), one)
-        for t, frame in (((int(of.frame_idx), of) for of in project.labeled_frames) if frames is None else frames)
+        for t, frame in frames
         for one in frame.instances
         if one.n_visible
     ]
@@ -204,9 +204,9 @@ def _labels(source: Source, project: Any, frames: Iterable[tuple[int, Any]] | No
 
 def _is_predicted(instance: Any) -> bool:
     """Whether an instance has scores. From exported files, sleap-io reads a person's labels as predictions too."""
-    return hasattr(instance, "score") and bool(
-        0 < instance.score < math.inf or np.isfinite(instance.points["score"]).any()
-    )
+    if not hasattr(instance, "score"):
+        return False
+    return bool(0 < instance.score < math.inf or np.isfinite(instance.points["score"]).any())
 
 
 def _are_several(instances: list[Instance]) -> bool:

@@ -96,10 +96,11 @@ def _tracks(table: Table) -> tuple[dict[str, list[Spot]], tuple[str, str] | None
     tracks: dict[str, list[Spot]] = {}
     units, heads = None, []
     for line, row in itertools.islice(table.rows(), HEADS):
-        t, x, y = (row[table.columns[name]].strip() for name in "txy")
-        if not any(map(str.isdigit, t + x)):
+        frame, across, down = (row[table.columns[name]].strip() for name in "txy")
+        if not any(map(str.isdigit, frame + across)):
             heads.append(line)
-            units = (unit_in(x), unit_in(y)) if x.startswith("(") or unit_in(x) else units
+            if across.startswith("(") or unit_in(across):
+                units = unit_in(across), unit_in(down)
     with Cells(table) as cells:
         for line, own, status in cells.rows(heads):
             if status == Status.VISIBLE:
