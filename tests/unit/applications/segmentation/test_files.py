@@ -16,7 +16,8 @@ OBJECTS = Objects(meta_of(FRAMES), {1: "body", 2: "door", 3: "ball"}, MASKS, FRA
 
 
 def contents(folder):
-    return {path.relative_to(folder).as_posix(): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+    files = [path for path in folder.rglob("*") if path.is_file() and path.suffix != ".everypoint"]
+    return {path.relative_to(folder).as_posix(): path.read_bytes() for path in files}
 
 
 @pytest.mark.slow
