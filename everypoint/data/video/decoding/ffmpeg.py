@@ -75,6 +75,7 @@ class Stream:
     start: float = 0.0  # its first time stamp in seconds, from which decoded frames count
     created: float | None = None  # the time of the file's creation by its header, in seconds since 1970
     capture_fps: float | None = None  # the rate of recording that an Android phone has noted
+    is_cropped: bool = False  # by its container
 
     def request(self, calls: dict[str, Any], seconds: float = PROBE_SECONDS) -> Request:
         """Call methods of :class:`.libav.Source` on this video."""
@@ -180,6 +181,7 @@ def _stream(path: Path, container: str, span: range | None, header: dict[str, An
         colours=known_colours(primaries, transfer),
         cut_off=not span and _cut_off(path, container),
         turned=turned,
+        is_cropped=header["is_cropped"],
         rotated=header["turn"] != 0,
         pixels=pixels,
         number=header["number"],

@@ -181,12 +181,11 @@ def test_small_bright_objects_are_no_defects(speed):
     assert levels_of(images)[1] > 2500
 
 
-@pytest.mark.slow_repeats
-@pytest.mark.parametrize("size", [(216, 288), (218, 290)])
-def test_a_video_with_a_clean_aperture_has_the_size_of_its_crop(tmp_path, size):
+def with_clean_aperture(path, size):
+    """A QuickTime file of 320x240 pixels with a dot at (80, 60), of which the middle ``size`` (H, W) is shown."""
     frames = np.full((3, 240, 320, 3), 90, np.uint8)
     frames[:, 58:62, 78:82] = 255
-    path = encode(tmp_path / "a.mov", frames, "-c:v", "libx264", "-crf", "5", "-pix_fmt", "yuv420p")
+    path = encode(path, frames, "-c:v", "libx264", "-crf", "5", "-pix_fmt", "yuv420p")
     data, aperture = (
         bytearray(path.read_bytes()),
         struct.pack(">I4s8i", 40, b"clap", size[1], 1, size[0], 1, 0, 1, 0, 1),
@@ -198,6 +197,12 @@ def test_a_video_with_a_clean_aperture_has_the_size_of_its_crop(tmp_path, size):
         struct.pack_into(">I", data, at, length + len(aperture))
     data[at + length : at + length] = aperture
     path.write_bytes(data)
-    frame = read(path)[0][0]
+    return path
+
+
+@pytest.mark.slow_repeats
+@pytest.mark.parametrize("size", [(216, 288), (218, 290)])
+def test_a_video_with_a_clean_aperture_has_the_size_of_its_crop(tmp_path, size):
+    frame = read(with_clean_aperture(tmp_path / "a.mov", size))[0][0]
     dot = [of.mean() + 0.5 for of in np.nonzero(frame[..., 1] > 200)]
     assert (frame.shape[:2], dot) == (size, [60 - (240 - size[0]) / 2, 80 - (320 - size[1]) / 2])
