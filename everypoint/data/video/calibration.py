@@ -143,6 +143,9 @@ def calibrated(meta: VideoMeta, calibration: Calibration) -> VideoMeta:
         fields["warnings"] = [*meta.warnings, withheld_note(calibration.time_conflict)]
     if calibration.times:  # each image was taken at its own time
         fields |= {"repeats": [], "converted_rate": False}
+    elif meta.repeats and not calibration.time_conflict:
+        note = f"{len(meta.repeats)} frames repeat the picture before them, and keep its time"
+        fields["warnings"] = [*meta.warnings, f"{note}; if they are real pauses, set frames.clock to none"]
     return replace(meta, **fields)
 
 

@@ -22,6 +22,7 @@ CATCH_UP_RATIO = 1.3  # of the change after a lost picture to the usual one, whi
 QUIET_LEVELS = 3  # larger differences count as this much noise, since they are motion
 MIN_FRESH_NOISE = 0.3, 0.7  # of a new picture: in grey levels, and as a share of the noise between moving pictures
 MIN_CADENCE_SHARE = 0.75  # of the moving pictures, over which a conversion repeats at regular distances
+CADENCES = 1, 2, 3, 4, 5, 24  # pictures per repeat in usual conversions, such as 4 from 24 to 30 per second
 
 
 class RepeatDetector:
@@ -108,7 +109,8 @@ def _cadence(holds: list[range], moved: np.ndarray) -> list[range]:
         distances = np.diff([moved[hold.start] for hold in short])
         usual = 1 if longest == 2 or not len(distances) else np.median(distances)
         regular = distances[abs(distances - usual) <= (0 if longest == 2 else 1)]
-        if len(regular) >= 2 and regular.sum() + 2 * usual >= MIN_CADENCE_SHARE * moved[-1]:
+        is_usual = len(regular) >= 2 and round(regular.mean()) in CADENCES
+        if is_usual and regular.sum() + 2 * usual >= MIN_CADENCE_SHARE * moved[-1]:
             return short
     return []
 

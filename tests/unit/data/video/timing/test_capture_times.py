@@ -143,11 +143,12 @@ def test_real_rest_is_no_repeat(tmp_path, shifts):
     [
         (([3] * 6 + [0] * 4) * 4, 2),
         (([3] * 6 + [0] * 2) * 4, 0),
+        (([3] * 8 + [0]) * 4, 0),
         (([3] + [0] * 3) * 8, 0),
         ([3, 3, 3, 0, 3, 3, 3, 3, 3, 3, 3, 3, 3, 0, 3, 3, 0, *[3] * 15, 0, 3, 3], 0),
         ([3, 2, 1, 0, 0, 0, 8, 5, 3] * 3, 0),
     ],
-    ids=["long", "short", "ticking", "single frames", "flicks"],
+    ids=["long", "short", "regular", "ticking", "single frames", "flicks"],
 )
 def test_a_real_pause_is_no_repeat(tmp_path, scene, steps, noise):
     frames = scene(shifts := np.cumsum(steps)) + np.random.default_rng(0).normal(0, noise, (len(steps), 96, 160, 3))
@@ -176,3 +177,11 @@ def test_an_ome_tiff_has_the_times_of_its_planes(tmp_path, suffix):
     frames, meta = read_frames(entry, FramesOptions(start=1, stride=2, on_cut="ignore"))
     np.testing.assert_array_equal(frames[..., 0], channels[1::2, 0])
     assert (meta.timestamps, meta.assumed_rate) == (true[1::2].tolist(), False)
+
+
+def test_repeats_get_a_warning_that_names_the_option_for_stop_motion(tmp_path):
+    entry = only_entry(encode(tmp_path / "a.mkv", rolling(3 * (np.arange(12) // 2))))
+    (warning,) = read_frames(entry, FramesOptions())[1].warnings
+    assert warning.startswith("6 frames repeat")
+    assert warning.endswith("set frames.clock to none")
+    assert not read_frames(entry.with_clock("none"), FramesOptions())[1].repeats
