@@ -9,7 +9,6 @@ from __future__ import annotations
 import itertools
 import os
 from collections.abc import Sequence
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +16,7 @@ import numpy as np
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import FolderWriter, check_folder, damaged, sha256_of
+from everypoint.base.host.threads import in_threads
 from everypoint.base.numerics import bilinear
 from everypoint.config.flow import BLOCK_MB
 from everypoint.errors import ArtifactError
@@ -171,8 +171,7 @@ class FlowStore:
 
     def check_all(self, threads: int) -> None:
         """Compare all files with their hashes now, side by side."""
-        with ThreadPoolExecutor(threads) as pool:
-            list(pool.map(self._check, list(self._unchecked)))
+        list(in_threads(self._check, list(self._unchecked), threads))
 
     def _check(self, path: Path) -> None:
         """Compare a file with the hash in its manifest, the first time it is read."""

@@ -14,6 +14,7 @@ import torch
 import torch.nn.functional as F
 
 from everypoint.base.artifacts.long_tracks import LongTracks
+from everypoint.base.host.threads import in_threads
 from everypoint.base.numerics import bilinear
 from everypoint.base.numerics.reproducible import linear, one_thread
 from everypoint.correspondences.features.compact import CHANNELS, LENGTH
@@ -42,13 +43,22 @@ def taught_features(
         return None
     found = np.zeros((times[-1] + 1, *maps[0].shape[:2], min(channels, maps[0].shape[2])), np.int8)
     others = np.setdiff1d(np.arange(len(found)), times[teaching])
+    threads = torch.get_num_threads()
+
+    def at_end(k: np.ndarray) -> torch.Tensor:
+        return _at(maps, k, tracks.xy[rows, teaching[k] - tracks.first[rows]], tracks.size)
+
+    a, b = in_threads(at_end, ends, threads)
     with one_thread(maps[0]):  # the last bits depend on their number
-        a, b = (_at(maps, k, tracks.xy[rows, teaching[k] - tracks.first[rows]], tracks.size) for k in ends)
         basis = _directions(a, b).T[-channels:].contiguous()
         offset = -basis @ a.mean(0)
-    for t, cells in zip([*times[teaching], *others], itertools.chain(maps, _encoded(maps_of, others)), strict=True):
-        with one_thread(cells):
-            found[t] = (LENGTH * F.normalize(linear(cells.float(), basis, offset), dim=-1)).round().numpy()
+
+    def project(cells: torch.Tensor) -> np.ndarray:
+        return (LENGTH * F.normalize(linear(cells.float(), basis, offset), dim=-1)).round().numpy()
+
+    projected = in_threads(project, itertools.chain(maps, _encoded(maps_of, others)), threads)
+    for t, cells in zip([*times[teaching], *others], projected, strict=True):
+        found[t] = cells
     return found
 
 

@@ -10,6 +10,7 @@ import numpy as np
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.long_tracks import LongTracks, joined
 from everypoint.base.host.progress import within
+from everypoint.base.host.threads import in_threads
 from everypoint.config.flow import FlowMethod
 from everypoint.config.tracking.long_tracks import SPAN_FRAMES, LongTrackOptions
 from everypoint.correspondences.features.compact import compact
@@ -51,7 +52,7 @@ def long_tracks_of(
     """
     with within(0, FEATURES):
         maps, appearance = _features(networks, features)
-    times, luma = networks.times, _luma(networks.images)
+    times, luma = networks.times, _luma(networks.images, threads)
     key_luma = None if luma is None else luma[times]
     cuts = np.searchsorted(times, networks.video.meta.cuts).tolist()
     with within(FEATURES, CHAINED):
@@ -69,9 +70,11 @@ def long_tracks_of(
     return replace(filled(tracks, networks.motion, appearance), taught=taught, luma=luma)
 
 
-def _luma(images: np.ndarray) -> np.ndarray | None:
+def _luma(images: np.ndarray, threads: int) -> np.ndarray | None:
     """The grey frames by which a point at an edge finds its surface; None if the video is too short for that."""
-    return np.stack([half_size_luma(image) for image in images]) if len(images) >= MIN_LUMA_FRAMES else None
+    if len(images) < MIN_LUMA_FRAMES:
+        return None
+    return np.stack(list(in_threads(lambda t: half_size_luma(images[t]), range(len(images)), threads)))
 
 
 def _features(networks: Networks, maps: np.ndarray | None) -> tuple[np.ndarray | None, np.ndarray]:

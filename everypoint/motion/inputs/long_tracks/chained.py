@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from concurrent.futures import ThreadPoolExecutor
+import math
 from dataclasses import replace
 
 import cv2
@@ -10,7 +10,8 @@ import numpy as np
 
 from everypoint.base.artifacts.long_tracks import LongTracks, joined
 from everypoint.base.host.progress import Progress
-from everypoint.base.track_arrays import TrackArrays
+from everypoint.base.host.threads import in_threads
+from everypoint.base.track_arrays import TrackArrays, batches
 from everypoint.config.flow import FlowMethod
 from everypoint.config.tracking.long_tracks import SPAN_FRAMES, LongTrackOptions
 from everypoint.config.tracking.walk import WalkOptions
@@ -18,7 +19,7 @@ from everypoint.correspondences.features.compact import as_features
 from everypoint.correspondences.flow.live import LiveFlows
 from everypoint.geometry import inside_index
 from everypoint.motion.inputs.long_tracks.checks.evidence import CheckedEvidence
-from everypoint.motion.inputs.long_tracks.consensus import Consensus, consensus
+from everypoint.motion.inputs.long_tracks.consensus import consensus
 from everypoint.motion.inputs.long_tracks.flows import FilteredFlows, flows_by_window
 from everypoint.motion.inputs.long_tracks.selected import WindowSelection
 from everypoint.trackers.chaining.evidence import Evidence
@@ -34,6 +35,8 @@ FAST = 4.0  # px per frame against the camera; faster places are not preferred a
 NEIGHBOURS = 32  # that correct a track
 AGREEMENT = 3.0  # px from the consensus within which a track keeps its own position
 ROWS_AT_ONCE = 4096  # with fewer, threads mostly wait for the interpreter
+MIN_QUERIES_PER_THREAD = ROWS_AT_ONCE // 2  # each is chained in both directions
+VOTES_AT_ONCE = 1024  # tracks whose consensus one thread computes
 FOUND = 0.7  # evidence from which the consensus replaces a track's own position
 
 
@@ -58,8 +61,9 @@ def chained_tracks(
             with progress.item():
                 features = as_features(appearance[window.start : window.stop])
                 evidence = CheckedEvidence(next(flows), CHAINING, features, frames[window.start : window.stop])
-                queries = _start_queries(evidence, window, windows.own(number), options.per_frame, random)
-                found = _followed(evidence, queries, len(window), threads)
+                readers = threads if _is_thread_safe(evidence) else 1
+                queries = _start_queries(evidence, window, windows.own(number), options.per_frame, random, readers)
+                found = _followed(evidence, queries, len(window), readers)
                 xy = found.tracks.swapaxes(0, 1)
                 visible, first = found.visible.T & inside_index(xy, *size), np.full(len(xy), window.start)
                 tracks = LongTracks(xy.astype(np.float32, "C"), visible.copy(), first, appearance, size, luma=luma)
@@ -70,30 +74,34 @@ def chained_tracks(
     return joined(parts)
 
 
+def _is_thread_safe(evidence: Evidence) -> bool:
+    """Whether several threads may read the flows. They may not if that can compute one again."""
+    return not isinstance(evidence.store, LiveFlows) or evidence.store.is_complete
+
+
 def _followed(evidence: Evidence, queries: np.ndarray, frames: int, threads: int) -> TrackArrays:
-    """Threads share out the queries, unless reading a flow may have to compute it again."""
-    if isinstance(evidence.store, LiveFlows) and not evidence.store.is_complete:
-        threads = 1
-    parts = np.array_split(queries, min(threads, len(queries)))
-    with ThreadPoolExecutor(threads) as pool:
-        found = pool.map(lambda some: chain_flows(evidence, some, frames, at_once=ROWS_AT_ONCE), parts)
-        return TrackArrays(*(np.concatenate(of, 1) for of in zip(*found, strict=True)))
+    """Chain the flows from each query. No track depends on the others, so threads share them out."""
+    parts = np.array_split(queries, min(threads, math.ceil(len(queries) / MIN_QUERIES_PER_THREAD)))
+    found = in_threads(lambda some: chain_flows(evidence, some, frames, at_once=ROWS_AT_ONCE), parts, threads)
+    return TrackArrays(*(np.concatenate(of, 1) for of in zip(*found, strict=True)))
 
 
 def _start_queries(
-    evidence: Evidence, window: range, starting: range, per_frame: int, random: np.random.Generator
+    evidence: Evidence, window: range, starting: range, per_frame: int, random: np.random.Generator, threads: int
 ) -> np.ndarray:
     """Queries float32 [n, 3] in the frames ``starting``, whose times count from the start of the window."""
     times = [t - window.start for t in starting if t % EVERY == 1] or [starting.start - window.start]
-    return np.concatenate([_starts(evidence, t, len(window), per_frame, random) for t in times])
-
-
-def _starts(evidence: Evidence, t: int, frames: int, per_frame: int, random: np.random.Generator) -> np.ndarray:
-    """Queries float32 [n, 3] of a frame, most of them where the flow differs from the camera's."""
     y, x = np.mgrid[: evidence.size[0] : SPACING, : evidence.size[1] : SPACING].reshape(2, -1)
     places = np.minimum(np.column_stack([x, y]) + (SPACING - 1) / 2, np.subtract(evidence.size[::-1], 1))
-    places = places.astype(np.float32)
-    energy = np.full(len(x), 1e-6)  # the squared speed against the camera
+    places, count = places.astype(np.float32), min(EVERY * per_frame, len(places))
+    chances = in_threads(lambda t: _start_chances(evidence, t, len(window), places), times, threads)
+    chosen = (random.choice(len(places), count, replace=False, p=chance) for chance in chances)
+    return np.concatenate([np.insert(places[rows], 0, t, axis=1) for t, rows in zip(times, chosen, strict=True)])
+
+
+def _start_chances(evidence: Evidence, t: int, frames: int, places: np.ndarray) -> np.ndarray:
+    """The probability [n] that a track starts at each place [n, 2]. It is high where the flow is not the camera's."""
+    energy = np.full(len(places), 1e-6)  # the squared speed against the camera
     other = next((s for s in (t + 1, t - 1) if 0 <= s < frames and evidence.both_ways(t, s)), None)
     if other is not None and len(places) >= 4:
         there = places + np.nan_to_num(evidence.store.sample(t, other, places))
@@ -102,21 +110,19 @@ def _starts(evidence: Evidence, t: int, frames: int, per_frame: int, random: np.
         expected = places if camera is None else cv2.perspectiveTransform(places[None], camera)[0]
         energy += np.fmin(np.linalg.norm(expected - there, axis=-1), FAST) ** 2
     moving_share = min(MOVING_SHARE, energy.sum())  # near 0 if nothing moves, so that the queries spread evenly
-    chance = moving_share * energy / energy.sum() + (1 - moving_share) / len(energy)
-    chosen = random.choice(len(places), min(EVERY * per_frame, len(places)), replace=False, p=chance)
-    return np.insert(places[chosen], 0, t, axis=1)
+    return np.asarray(moving_share * energy / energy.sum() + (1 - moving_share) / len(energy))
 
 
 def corrected(tracks: LongTracks, start: np.ndarray, threads: int = 1) -> LongTracks:
     """Tracks that go with their neighbours where they were lost or disagree; each starts in column ``start`` [N]."""
     queries = np.column_stack([tracks.first + start, tracks.xy[np.arange(len(start)), start]])
+    out = replace(tracks, xy=np.empty_like(tracks.xy), visible=np.empty_like(tracks.visible))
 
-    def vote(rows: np.ndarray) -> Consensus:
-        return consensus(tracks, queries[rows], tracks.first[rows], tracks.span, NEIGHBOURS)
+    def correct(rows: slice) -> None:
+        found = consensus(tracks, queries[rows], tracks.first[rows], tracks.span, NEIGHBOURS)
+        own = tracks.visible[rows] & (np.linalg.norm(found.xy - tracks.xy[rows], axis=-1) < AGREEMENT)
+        other = ~own & (found.evidence > FOUND) & inside_index(found.xy, *tracks.size)
+        out.xy[rows], out.visible[rows] = np.where(other[..., None], found.xy, tracks.xy[rows]), own | other
 
-    with ThreadPoolExecutor(threads) as pool:
-        parts = pool.map(vote, np.array_split(np.arange(len(start)), threads))
-        found = Consensus(*map(np.concatenate, zip(*parts, strict=True)))
-    own = tracks.visible & (np.linalg.norm(found.xy - tracks.xy, axis=-1) < AGREEMENT)
-    other = ~own & (found.evidence > FOUND) & inside_index(found.xy, *tracks.size)
-    return replace(tracks, xy=np.where(other[..., None], found.xy, tracks.xy), visible=own | other)
+    list(in_threads(correct, batches(len(start), VOTES_AT_ONCE), threads))
+    return out

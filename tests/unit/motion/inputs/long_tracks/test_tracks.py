@@ -47,8 +47,10 @@ def test_flows_give_the_true_tracks_mostly_of_what_moves(span, monkeypatch):
         assert np.median(np.linalg.norm(there - xy[:, t + 2], axis=-1)) < 0.3
         assert visible[:, t + 2].mean() > 0.8
         assert layer.mean() > 0.3  # the square covers 11 % of the frame
+    monkeypatch.setattr(chained, "MIN_QUERIES_PER_THREAD", 16)
+    monkeypatch.setattr(chained, "VOTES_AT_ONCE", 50)
     again = chained_tracks(made.images(), FLOW, exact_tracks().appearance, options, 0, 3)
-    assert np.array_equal(again.xy, found.xy)
+    np.testing.assert_equal(vars(again), vars(found))
 
 
 def from_stored_flows(folder, features=None, factor=1):
