@@ -70,6 +70,11 @@ class Raft(FlowMethod):
 
     weights: Weights = Field("raft-things", description="An asset's name or the path of a weight file.")
     iterations: PositiveInt = Field(12, description="Updates of the network.")
+    converged_px: PositiveFloat | None = Field(
+        None,
+        description="On a CPU, a pair gets no further update after one that moves no vector by this many pixels. "
+        "Null, and on a GPU: all pairs get all updates.",
+    )
     warm_start: bool = Field(
         False, description="Start each flow from the one to the previous target, outwards from the source frame."
     )
@@ -82,7 +87,9 @@ class Raft(FlowMethod):
         description="Arithmetic of the convolutions. auto: bfloat16 on a CPU that has it, except on Windows; else "
         "float32. Correlation and positions stay in float32.",
     )
-    batch: Runtime[PositiveInt] = Field(1, description="Frame pairs per network call. Larger values need more memory.")
+    batch: Runtime[PositiveInt] = Field(
+        1, description="Frame pairs per network call, which a CPU computes side by side. More need more memory."
+    )
     lookup: Runtime[Literal["auto", "volume", "sampled"]] = Field(
         "auto",
         description="Hold all correlations of a pair, or compute those looked up. `auto` chooses by volume_gib.",
@@ -95,7 +102,7 @@ class Raft(FlowMethod):
         pairs, pixels = count_pairs(size.frames, self.gaps), size.megapixels
         seconds = pairs * pixels * (1.2 + 0.36 * self.iterations) + 2.5 * size.frames * pixels
         volume = min(5.4 * (pixels * 1e6 / 64) ** 2 * self.batch / 2**20, self.volume_gib * 1024)
-        kept = min(4 * pairs * pixels, BLOCK_MB)
+        kept = min(4 * pairs * pixels, 2 * BLOCK_MB)  # one file that is being written, and the queue behind it
         memory = TORCH_MB + volume + 800 * pixels * self.batch + kept
         on_host = (0.2 if self.refine else 0.03) * pairs * pixels
         return Cost(seconds, memory, single=on_host, disk=self.disk(size))

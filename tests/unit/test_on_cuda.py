@@ -345,7 +345,7 @@ def test_quick_runs_resnet_on_a_gpu_that_it_finds(tmp_path):
     expected = everypoint.track(FRAMES[:3], QUERIES, options=options)
     with fake_cuda() as waits:
         found = everypoint.track(FRAMES[:3], QUERIES, options=options)
-    assert waits["cpu"] >= 3  # one download per frame
+    assert waits["synchronize"] >= 3  # one download per frame
     assert np.allclose(found.xy, expected.xy, atol=0.1)
 
 

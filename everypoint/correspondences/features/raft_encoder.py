@@ -26,6 +26,7 @@ from everypoint.base.networks.raft_encoder import (
     without_values,
 )
 from everypoint.base.networks.reuse import reused
+from everypoint.base.numerics.overlap import through_device
 from everypoint.correspondences.features.base import FeatureBackend
 
 
@@ -59,10 +60,14 @@ class RaftFeatures(FeatureBackend):
 
         Maps have at least 8 x 8 cells, because instance normalisation needs enough of them.
         """
-        for frame in frames:
+
+        def encode(frame: np.ndarray) -> Tensor:
             image = resize_image(to_network_range(frame, self._device), (h * CELL, w * CELL))[None]
-            features = self.encoder(image.contiguous(memory_format=torch.channels_last))[0]  # [C, h, w]
-            yield F.normalize(features, dim=0).permute(1, 2, 0).cpu().numpy()
+            features = encoder(image.contiguous(memory_format=torch.channels_last))[0]  # [C, h, w]
+            return F.normalize(features, dim=0).permute(1, 2, 0)
+
+        encoder = self.encoder
+        return through_device(lambda t: np.array(frames[t]), encode, range(len(frames)), self._device)
 
 
 BACKEND = RaftFeatures

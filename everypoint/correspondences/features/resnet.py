@@ -20,13 +20,8 @@ from everypoint.base.artifacts.weights import check_fit, load_tensors
 from everypoint.base.host.progress import Progress
 from everypoint.base.networks.reuse import reused
 from everypoint.base.networks.winograd import Winograd
-from everypoint.base.numerics.reproducible import (
-    dtype_for,
-    full_precision,
-    replace_layers,
-    replace_pointwise,
-    side_by_side,
-)
+from everypoint.base.numerics.overlap import through_device
+from everypoint.base.numerics.reproducible import dtype_for, full_precision, replace_layers, replace_pointwise
 from everypoint.base.numerics.transfers import upload
 from everypoint.config.cost import Size
 from everypoint.correspondences.features.base import FeatureBackend
@@ -127,13 +122,13 @@ class ResNetFeatures(FeatureBackend):
     def _converted(
         self, frames: np.ndarray, h: int, w: int, convert: Callable[[Tensor], Tensor]
     ) -> Iterator[np.ndarray]:
-        def encode(t: int) -> np.ndarray:
-            image = upload(_image(frames[t], h, w), self._device).to(self._dtype).permute(2, 0, 1)
+        def encode(pixels: np.ndarray) -> Tensor:
+            image = upload(pixels, self._device).to(self._dtype).permute(2, 0, 1)
             stages = [stage.float() for stage in trunk(image[None])]
-            return convert(self._cells(*stages).half()).cpu().numpy()
+            return convert(self._cells(*stages).half())
 
         trunk = self.trunk
-        return side_by_side(encode, range(len(frames)), self._device)
+        return through_device(lambda t: _image(frames[t], h, w), encode, range(len(frames)), self._device)
 
     def _cells(self, *stages: Tensor) -> Tensor:
         return F.normalize(stages[1][0].permute(1, 2, 0), dim=-1)

@@ -18,7 +18,9 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from everypoint.base.networks.reuse import reused
-from everypoint.base.numerics.reproducible import replace_linear, side_by_side
+from everypoint.base.numerics.overlap import through_device
+from everypoint.base.numerics.reproducible import replace_linear
+from everypoint.base.numerics.transfers import upload
 from everypoint.config import features as options_of
 from everypoint.correspondences.features.base import FeatureBackend
 from everypoint.correspondences.features.vit_weights import (
@@ -33,6 +35,7 @@ from everypoint.correspondences.features.vit_weights import (
 from everypoint.errors import ConfigError
 
 CUDA_BYTES = 2 * 2**30  # memory for the activations of one call on a GPU
+CUDA_FRAMES = 8  # per call, at most; the device waits while the host prepares the first call
 
 
 def build_network(state: Mapping[str, Tensor], model: str, size: tuple[int, int]) -> nn.Module:
@@ -75,12 +78,14 @@ class Vit(FeatureBackend):
         vit = build_network(state, model, size).to(self._device)
         batch = self._together(h * w)
 
-        def encode(some: np.ndarray) -> np.ndarray:
-            tokens = vit.forward_features(self._images(some, size))[:, self._network.prefix :]  # [B, h w, C]
-            return F.normalize(tokens, dim=-1).half().cpu().numpy()
+        def read(start: int) -> np.ndarray:
+            return _resized(frames[start : start + batch], size)
 
-        parts = [frames[start : start + batch] for start in range(0, len(frames), batch)]
-        for tokens in side_by_side(encode, parts, self._device):
+        def encode(some: np.ndarray) -> Tensor:
+            tokens = vit.forward_features(self._images(some))[:, self._network.prefix :]  # [B, h w, C]
+            return F.normalize(tokens, dim=-1).half()
+
+        for tokens in through_device(read, encode, range(0, len(frames), batch), self._device):
             yield from tokens.reshape(len(tokens), h, w, -1)
 
     def _load(self) -> dict[str, Tensor]:
@@ -88,18 +93,10 @@ class Vit(FeatureBackend):
         state = load_vit(self.weights, self._options.model)
         return {name: value if name == "pos_embed" else value.to(self._device) for name, value in state.items()}
 
-    def _images(self, frames: np.ndarray, size: tuple[int, int]) -> Tensor:
-        """Convert frames uint8 [B, H, W, 3] to normalised images [B, 3, h, w].
-
-        Frames are resized in uint8 and without antialiasing, like in the published code. We use OpenCV's exact variant,
-        which gives the same bits on every machine and differs from the faster one by at most one grey level.
-        """
-        resized = [
-            cv2.resize(np.ascontiguousarray(frame), size[::-1], interpolation=cv2.INTER_LINEAR_EXACT)
-            for frame in frames
-        ]
-        images = torch.from_numpy(np.stack(resized)).to(self._device).permute(0, 3, 1, 2).float() / 255
-        mean, std = (images.new_tensor(values).view(3, 1, 1) for values in (IMAGENET_MEAN, self._network.std))
+    def _images(self, frames: np.ndarray) -> Tensor:
+        """Convert frames uint8 [B, h, w, 3] to normalised images [B, 3, h, w] on the device."""
+        images = upload(frames, self._device).permute(0, 3, 1, 2).float() / 255
+        mean, std = upload(np.array([IMAGENET_MEAN, self._network.std], np.float32), self._device).view(2, 3, 1, 1)
         return (images - mean) / std
 
     def _together(self, patches: int) -> int:
@@ -107,7 +104,18 @@ class Vit(FeatureBackend):
         if self._device.type == "cpu":
             return 1
         per_token = self._network.width * (2 * MLP_RATIO + 8) * 4  # two hidden layers; qkv, attention, two residuals
-        return max(1, CUDA_BYTES // ((patches + self._network.prefix) * per_token))
+        return min(CUDA_FRAMES, max(1, CUDA_BYTES // ((patches + self._network.prefix) * per_token)))
+
+
+def _resized(frames: np.ndarray, size: tuple[int, int]) -> np.ndarray:
+    """Frames uint8 [B, H, W, 3] at another ``size`` (h, w).
+
+    They are resized in uint8 and without antialiasing, like in the published code. We use OpenCV's exact variant, which
+    gives the same bits on every machine and differs from the faster one by at most one grey level.
+    """
+    return np.stack(
+        [cv2.resize(np.ascontiguousarray(frame), size[::-1], interpolation=cv2.INTER_LINEAR_EXACT) for frame in frames]
+    )
 
 
 def _check_short_side(short_side: int, model: str) -> None:

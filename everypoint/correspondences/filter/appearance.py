@@ -9,6 +9,7 @@ import torch.nn.functional as F
 from torch import Tensor
 
 from everypoint.base.numerics import bilinear
+from everypoint.geometry import xy_like
 
 CHUNK = 4096  # points per step, so that their feature vectors (8 MiB for 256 channels) stay in the cache
 GPU_CHUNK = 131072  # the same on a GPU, where each step costs the host fifty launches
@@ -27,7 +28,7 @@ class FeatureMap:
         """``features`` are [h, w, C] of any float type and cover a frame of ``frame_size`` (H, W)."""
         self.shape = features.shape[:2]
         self.rows = features.reshape(-1, features.shape[-1]).float().contiguous()  # [h * w, C]
-        self._scale = self.rows.new_tensor([self.shape[1] / frame_size[1], self.shape[0] / frame_size[0]])
+        self._scale = xy_like(self.rows, self.shape[1] / frame_size[1], self.shape[0] / frame_size[0])
 
     def sample(self, points: Tensor) -> Tensor:
         """Bilinear features [N, C] at index points [N, 2] of the frame."""

@@ -19,6 +19,7 @@ from everypoint.base.host.progress import Progress
 from everypoint.base.track_arrays import batches
 from everypoint.config.flow import POWERS
 from everypoint.correspondences.filter.appearance import FeatureMap
+from everypoint.correspondences.filter.pixel_masks import pixel_masks
 from everypoint.correspondences.filter.video import MatchVideo
 
 TRACKS_AT_ONCE = 4096
@@ -70,11 +71,9 @@ def check_flows(video: MatchVideo, rejections: Rejections) -> np.ndarray:
     pairs = _pairs(video.store)
     bits = np.empty((len(pairs), (len(video.pixels) + 7) // 8), np.uint8)
     with Progress(len(pairs), "filter", unit="pairs") as progress:
-        for number, (i, j) in enumerate(pairs):
-            classes = video.classes(i, j)
-            kept, vetoed = torch.stack([classes.cycle, classes.vetoed]).cpu().numpy()
+        for number, ((i, j), (kept, vetoed)) in enumerate(zip(pairs, pixel_masks(video, pairs), strict=True)):
             bits[number] = np.packbits(kept, bitorder="little")
-            rejections.add(abs(i - j), len(kept), int((kept | vetoed).sum()), int(kept.sum()))
+            rejections.add(abs(i - j), len(kept), int(np.count_nonzero(kept | vetoed)), int(np.count_nonzero(kept)))
             progress.advance()
     return bits
 

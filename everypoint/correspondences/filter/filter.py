@@ -66,9 +66,10 @@ def classify(
     occluded = vetoed = torch.zeros_like(cycle)
     checked = pair.gap >= options.appearance_gap
     if pair.features_i is not None and (checked or for_score):
-        rows = cycle.nonzero()[:, 0]
+        rows = slice(None) if cycle.is_cuda else cycle.nonzero()[:, 0]  # counting them would wait for a GPU
         cosine = error.new_zeros(len(points))
         cosine[rows] = similarity(pair.features_i, points[rows], pair.features_j, target[rows])
+        cosine.masked_fill_(~cycle, 0)
         if checked:
             vetoed = cycle & ~(cosine > options.appearance_threshold)
             cycle = cycle & ~vetoed

@@ -19,7 +19,8 @@ from everypoint.correspondences.filter.chain import chained_pairs
 from everypoint.correspondences.filter.filter import score
 from everypoint.correspondences.filter.reservoir import count_weights, draw, rows_per_pair, shuffled
 from everypoint.correspondences.filter.rows import PairRows, grouped
-from everypoint.correspondences.filter.video import MatchVideo, decoded, encoded
+from everypoint.correspondences.filter.video import MatchVideo
+from everypoint.correspondences.flow.on_device import decoded, encoded
 
 logger = logging.getLogger(__name__)
 

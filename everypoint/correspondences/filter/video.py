@@ -9,25 +9,16 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from everypoint.base.artifacts.flows import NOT_REPRESENTABLE, SCALE, FlowStore
+from everypoint.base.artifacts.flows import FlowStore
+from everypoint.base.numerics.transfers import upload
 from everypoint.config.matches import MatchOptions
 from everypoint.correspondences.filter.appearance import FeatureMap
 from everypoint.correspondences.filter.filter import PairFlows, PointClasses, classify
+from everypoint.correspondences.flow.on_device import decoded
 from everypoint.geometry import pixel_grid
 
 FEATURE_MAPS = 16  # frames whose features are kept as float32 rows
 GPU_MAPS_BYTES = 2**30  # a GPU keeps more, since every source frame reads all of them
-
-
-def encoded(flow: Tensor) -> Tensor:
-    """:func:`everypoint.base.artifacts.flows.encode_flow` on the flow's device."""
-    steps = (flow * SCALE).round()
-    return torch.where(steps.abs() < -int(NOT_REPRESENTABLE), steps, int(NOT_REPRESENTABLE)).short()
-
-
-def decoded(stored: Tensor) -> Tensor:
-    """Its inverse, with NaN for flows that could not be represented."""
-    return (stored / SCALE).masked_fill_(stored == int(NOT_REPRESENTABLE), torch.nan)
 
 
 def feature_maps(
@@ -41,7 +32,7 @@ def feature_maps(
 
     @functools.lru_cache(maxsize=max(FEATURE_MAPS, on_gpu))
     def read(frame: int) -> FeatureMap:
-        return FeatureMap(torch.tensor(features[frame], device=device), size)
+        return FeatureMap(upload(np.array(features[frame]), device), size)
 
     return read
 
@@ -84,8 +75,11 @@ class MatchVideo:
 
     def flow(self, i: int, j: int) -> Tensor:
         """The flow of a pair as a field [2, H, W]."""
-        stored = torch.tensor(self.store.encoded(i, j), device=self._device)
-        return decoded(stored.permute(2, 0, 1).contiguous())
+        return self.field(np.array(self.store.encoded(i, j)))
+
+    def field(self, stored: np.ndarray) -> Tensor:
+        """An encoded flow int16 [H, W, 2] as a field [2, H, W] on the device."""
+        return decoded(upload(stored, self._device).permute(2, 0, 1).contiguous())
 
     def adjacent_cycle(self, i: int, j: int) -> Tensor:
         """Where the flow from i to its neighbour j is cycle-consistent, float32 [1, H, W]. The result is cached."""

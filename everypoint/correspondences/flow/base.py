@@ -43,7 +43,8 @@ class GroupedFlows(Protocol):
         """Yield each source of ``plan`` {source: targets} with its flows [n, H, W, 2], as soon as they are complete.
 
         The flows are encoded (int16, :func:`.flows.encode_flow`). ``advance`` is called with the
-        number of finished pairs. The result depends only on the frames, the options and the whole ``plan``.
+        number of finished pairs. The flows of a source depend only on the frames, the options and its group, which is
+        one of the :func:`.sweeps.source_groups` of the plan.
         """
         ...
 

@@ -5,15 +5,16 @@ from __future__ import annotations
 import hashlib
 import logging
 import os
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
 from typing import TYPE_CHECKING
 
 import numpy as np
 
 from everypoint.base.artifacts.flows import FlowShardWriter
 from everypoint.base.host.progress import Progress
-from everypoint.config.flow import FlowMethod
+from everypoint.config.flow import BLOCK_MB, FlowMethod
 from everypoint.correspondences.flow.base import FlowSession, GroupedFlows
 from everypoint.correspondences.flow.pairs import plan_pairs, shard_sources
 from everypoint.correspondences.flow.sweeps import source_groups
@@ -61,28 +62,21 @@ def compute_flows(
     todo = {source for source in plan if not writer.has(source, plan[source])}
     session = backend.open(frames) if todo else None  # do not load a network if everything is finished
     groups = source_groups(plan, session.group_size if isinstance(session, GroupedFlows) else 1)
-    groups = [group for group in groups if todo & group.keys()]
-    total, computed = _pairs([plan]), _pairs(groups)
+    remaining = {source: plan[source] for group in groups if todo & group.keys() for source in group}
+    total, computed = _pairs(plan), _pairs(remaining)
     label = f"{options.kind} flow, shard {shard[0] + 1} of {shard[1]}"
-    with (
-        Progress(total, label, unit="pairs", skipped=total - computed, logger=logger) as progress,
-        ThreadPoolExecutor(1) as disk,  # so that a GPU need not wait while a file is written and hashed
-    ):
-        written = disk.submit(lambda: None)
-        for group in groups:
-            for source, flows in _group_flows(session, group, progress.advance):
-                if source in todo:
-                    written.result()
-                    written = disk.submit(writer.write, source, plan[source], flows)
-        written.result()
+    if session is not None:
+        with Progress(total, label, unit="pairs", skipped=total - computed, logger=logger) as progress:
+            found = _flows_by_source(session, remaining, progress.advance)
+            _write_in_background(writer, plan, ((source, flows) for source, flows in found if source in todo))
     writer.publish()
     return computed
 
 
-def _group_flows(
+def _flows_by_source(
     session: FlowSession, plan: Mapping[int, Sequence[int]], advance: Callable[[int], None]
 ) -> Iterator[tuple[int, np.ndarray]]:
-    """Yield each source of a group with its flows, float32 or encoded."""
+    """Yield each source with its flows, float32 or encoded."""
     if isinstance(session, GroupedFlows):
         yield from session.group_flows(plan, advance)
         return
@@ -91,8 +85,28 @@ def _group_flows(
         advance(len(targets))
 
 
-def _pairs(plans: Sequence[Mapping[int, Sequence[int]]]) -> int:
-    return sum(len(targets) for plan in plans for targets in plan.values())
+def _write_in_background(
+    writer: FlowShardWriter, plan: Mapping[int, Sequence[int]], found: Iterable[tuple[int, np.ndarray]]
+) -> None:
+    """Write sources in their order, while the next ones are computed. These may queue up to the size of one file."""
+    queue = deque[tuple[Future[None], int]]()  # with the bytes of their flows
+
+    def write(source: int, flows: np.ndarray, previous: Future[None] | None) -> None:
+        if previous is not None:
+            previous.result()  # nothing is written after an error
+        writer.write(source, plan[source], flows)
+
+    with ThreadPoolExecutor(1) as disk:
+        for source, flows in found:
+            while queue and (queue[0][0].done() or sum(size for _, size in queue) + flows.nbytes > 1e6 * BLOCK_MB):
+                queue.popleft()[0].result()
+            queue.append((disk.submit(write, source, flows, queue[-1][0] if queue else None), flows.nbytes))
+        for written, _ in queue:
+            written.result()
+
+
+def _pairs(plan: Mapping[int, Sequence[int]]) -> int:
+    return sum(map(len, plan.values()))
 
 
 def frames_hash(frames: np.ndarray) -> str:

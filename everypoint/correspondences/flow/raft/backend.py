@@ -29,13 +29,14 @@ from torch import Tensor
 from everypoint.base.artifacts.folder import sha256_of
 from everypoint.base.networks.raft_encoder import to_network_range
 from everypoint.base.networks.reuse import reused
-from everypoint.base.numerics.reproducible import dtype_for, full_precision
+from everypoint.base.numerics.overlap import one_ahead, to_host
+from everypoint.base.numerics.reproducible import dtype_for, full_precision, side_by_side
 from everypoint.config.flow import Raft
+from everypoint.correspondences.flow.on_device import encoded
 from everypoint.correspondences.flow.raft.network import Context, FrameCode, LookupPlan, RaftNetwork
-from everypoint.correspondences.flow.raft.readback import encode, one_ahead, to_host
 from everypoint.correspondences.flow.raft.refined import RefinedSession
 from everypoint.correspondences.flow.raft.weights import load_weights
-from everypoint.correspondences.flow.sweeps import Pair, calls
+from everypoint.correspondences.flow.sweeps import Pair, calls, source_groups
 from everypoint.data.assets.pretrained import Pretrained
 from everypoint.errors import ResourceError
 
@@ -45,6 +46,7 @@ SMALLEST_SIDE = 128  # four levels of correlation need 16 cells of 8 pixels
 CACHE_BYTES = 2**30  # memory for encoded frames in a session
 HALVINGS = 3  # how often a call that does not fit in memory is divided by two
 USED = {"iterations", "warm_start", "precision", "batch", "lookup", "volume_gib"}  # options that may touch the last bit
+ADDED = {"refine", "converged_px"}  # count only if they are set, so that earlier releases' shards are resumed
 
 
 def padding(size: tuple[int, int], multiple: int = 8) -> tuple[int, int, int, int]:
@@ -96,8 +98,8 @@ class RaftSession:
         """See :class:`everypoint.correspondences.flow.base.GroupedFlows`. Flows are encoded on the device."""
         left = {source: len(targets) for source, targets in plan.items()}
         results: dict[int, np.ndarray] = {}
-        encoded = ((call, to_host(encode(flows))) for call, flows in self._computed(plan))
-        for call, copied in one_ahead(encoded):
+        copies = ((call, to_host(encoded(flows))) for call, flows in self._computed(plan))
+        for call, copied in one_ahead(copies):
             for pair, flow in zip(call, copied(), strict=True):
                 if pair.source not in results:
                     results[pair.source] = np.empty((len(plan[pair.source]), *self._size, 2), np.int16)
@@ -109,19 +111,19 @@ class RaftSession:
                 yield source, results.pop(source)
 
     def _computed(self, plan: Mapping[int, Sequence[int]]) -> Iterator[tuple[list[Pair], Tensor]]:
-        """Yield each call for a group of sources with its flows float32 [B, H, W, 2] on the device."""
-        for call in calls(plan, self._options.batch, warm=self._options.warm_start):
-            yield call, self._call(call)
+        """Yield each call with its flows float32 [B, H, W, 2] on the device, one group of sources after another."""
+        for group in source_groups(plan, self.group_size):
+            for call in calls(group, self._options.batch, warm=self._options.warm_start):
+                yield call, self._call(call)
 
     @torch.inference_mode()
     @full_precision()
     def _call(self, call: list[Pair]) -> Tensor:
         """Run one network call, and keep the low-resolution flows for warm starts."""
-        sources = {pair.source: FrameCode(self._features(pair.source), self._context(pair.source)) for pair in call}
-        targets = {pair.target: FrameCode(self._features(pair.target), None) for pair in call}
+        features = self._encode(call)
         low, flow = self._with_less_memory(
-            [sources[pair.source] for pair in call],
-            [targets[pair.target] for pair in call],
+            [FrameCode(features[pair.source], self._contexts[pair.source]) for pair in call],
+            [FrameCode(features[pair.target], None) for pair in call],
             torch.cat([self._start(pair) for pair in call]),
         )
         if self._options.warm_start:
@@ -181,10 +183,20 @@ class RaftSession:
             return last
         return last * ((pair.target - pair.source) / (pair.before - pair.source))
 
-    def _context(self, source: int) -> Context:
-        if source not in self._contexts:
-            self._contexts[source] = self._network.encode_context(self._image(source))
-        return self._contexts[source]
+    def _encode(self, call: list[Pair]) -> dict[int, Tensor]:
+        """The features of all frames of a call. The contexts of its sources are then in ``_contexts``."""
+        frames = sorted({frame for pair in call for frame in (pair.source, pair.target)})
+        features = {frame: self._cache[frame] for frame in frames if frame in self._cache}
+        sources = sorted({pair.source for pair in call} - self._contexts.keys())
+        missing: list[tuple[dict[int, Any], Callable[[Tensor], Any], int]] = [
+            *((features, self._network.encode_features, frame) for frame in frames if frame not in features),
+            *((self._contexts, self._network.encode_context, frame) for frame in sources),
+        ]
+        codes = side_by_side(lambda job: job[1](self._image(job[2])), missing, self._device)
+        for (known, _, frame), code in zip(missing, codes, strict=True):
+            known[frame] = code
+        self._cache.update(features)
+        return features
 
     def _close(self, source: int) -> None:
         """Release the data of a source after its last pair."""
@@ -195,17 +207,12 @@ class RaftSession:
         image = to_network_range(self._frames[index], self._device)
         return F.pad(image[None], self._padding, mode="replicate")[0]
 
-    def _features(self, index: int) -> Tensor:
-        if index not in self._cache:
-            self._cache[index] = self._network.encode_features(self._image(index))
-        return self._cache[index]
-
 
 class RaftBackend(Pretrained):
     """RAFT, large or small depending on the weight file."""
 
     def describe(self) -> dict[str, Any]:
-        used = USED | {"refine"} if self._options.refine else USED  # so that earlier releases' shards are resumed
+        used = USED | {name for name in ADDED if getattr(self._options, name)}
         options = self._options.model_dump(include=used) | {"precision": self._precision}
         return {"kind": "raft", "weights": sha256_of(self.weights), **options}
 
@@ -226,7 +233,9 @@ class RaftBackend(Pretrained):
         if options.precision == "float16" and self._device.type == "cpu":
             logger.warning("float16 is much slower than float32 on most CPUs; use bfloat16 instead")
         lookup = LookupPlan(options.lookup, options.volume_gib * 2**30)
-        return RaftNetwork(state, small=small, precision=self._precision, lookup=lookup).to(self._device)
+        return RaftNetwork(
+            state, small=small, precision=self._precision, lookup=lookup, converged_px=options.converged_px
+        ).to(self._device)
 
     def open(self, frames: np.ndarray) -> RaftSession | RefinedSession:
         session = RaftSession(self.network, frames, self._options, self._device)

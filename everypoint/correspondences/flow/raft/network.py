@@ -24,7 +24,7 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from everypoint.base.networks.raft_encoder import fold_norms, without_values
-from everypoint.base.numerics.reproducible import replace_pointwise
+from everypoint.base.numerics.reproducible import replace_pointwise, side_by_side
 from everypoint.correspondences.flow.raft.lookup import (
     Lookup,
     build_lookup,
@@ -104,6 +104,7 @@ class RaftNetwork(nn.Module):
         small: which of the two networks they fit.
         precision: arithmetic of the convolutions, a key of ``PRECISIONS``.
         lookup: which correlations are held.
+        converged_px: on a CPU, the updates of a pair end after one that moves no vector this far. None: never.
     """
 
     def __init__(
@@ -113,6 +114,7 @@ class RaftNetwork(nn.Module):
         small: bool = False,
         precision: str = "float32",
         lookup: LookupPlan = VOLUME,
+        converged_px: float | None = None,
     ) -> None:
         super().__init__()
         net = without_values(lambda: RaftParts(small=small))
@@ -131,7 +133,7 @@ class RaftNetwork(nn.Module):
         self.grus = nn.ModuleList(_SplitGru(gru, sizes.hidden, sizes.context) for gru in grus)
         fold_norms(self.context_encoder)
         replace_pointwise(self)
-        self.dtype, self.lookup = PRECISIONS[precision], lookup
+        self.dtype, self.lookup, self.converged_px = PRECISIONS[precision], lookup, converged_px
         self.requires_grad_(False).eval().to(dtype=self.dtype, memory_format=torch.channels_last)
 
     @torch.inference_mode()
@@ -163,12 +165,29 @@ class RaftNetwork(nn.Module):
 
         Returns float32 flows: [B, 2, h, w] in cells of 8 pixels, and upsampled [B, 2, 8h, 8w] in pixels. ``flow_init``
         [B, 2, h, w] is the low-resolution flow to start from (a warm start) instead of zero.
+
+        A GPU takes all pairs as one batch. On a CPU, threads share out single pairs, which fit their caches better.
         """
+        like, count = sources[0].features, len(sources)
+        start = like.new_zeros(count, 2, *like.shape[-2:]) if flow_init is None else flow_init
+        first_held = self._first_held(count, *like.shape[-2:])
+
+        def compute(part: slice) -> tuple[Tensor, Tensor]:
+            return self.batch_flows(sources[part], targets[part], iterations, start[part], first_held)
+
+        parts = [slice(k, k + 1) for k in range(count)] if like.is_cpu else [slice(count)]
+        low, flow = zip(*side_by_side(compute, parts, like.device), strict=True)
+        return torch.cat(low), torch.cat(flow)
+
+    @torch.inference_mode()
+    def batch_flows(
+        self, sources: Sequence[FrameCode], targets: Sequence[FrameCode], iterations: int, flow: Tensor, first_held: int
+    ) -> tuple[Tensor, Tensor]:
+        """:meth:`pair_flows` as one batch, which stores the correlations from the level ``first_held`` on."""
         contexts = [source.context for source in sources]
-        lookup = self._lookup(stack_maps([s.features for s in sources]), stack_maps([t.features for t in targets]))
-        h, w = sources[0].features.shape[-2:]
-        grid = pixel_grid(h, w, device=sources[0].features.device).permute(2, 0, 1)[None]  # [1, 2, h, w]
-        flow = grid.new_zeros(len(sources), 2, h, w) if flow_init is None else flow_init.clone()
+        f1, f2 = (stack_maps([code.features for code in codes]) for codes in (sources, targets))
+        lookup = build_lookup(f1, f2, self.levels, self.radius, first_held, gathered=self._gathered)
+        grid = pixel_grid(*flow.shape[-2:], device=flow.device).permute(2, 0, 1)[None]  # [1, 2, h, w]
         hidden = stack_maps([c.hidden for c in contexts]).contiguous(memory_format=torch.channels_last)
         gates = tuple(
             tuple(stack_maps([c.gates[gru][part] for c in contexts]) for part in (0, 1))
@@ -180,7 +199,7 @@ class RaftNetwork(nn.Module):
     def iterate(
         self, lookup: Lookup, grid: Tensor, flow: Tensor, hidden: Tensor, gates: Gates, iterations: int
     ) -> tuple[Tensor, Tensor]:
-        """Update a flow [B, 2, h, w] ``iterations`` times; returns the same as :meth:`pair_flows`.
+        """Update a flow [B, 2, h, w] up to ``iterations`` times; returns the same as :meth:`pair_flows`.
 
         ``grid`` [B or 1, 2, h, w] contains the target cells (x, y) to which a flow of zero points.
         """
@@ -188,7 +207,11 @@ class RaftNetwork(nn.Module):
             motion = self.motion_encoder(flow.to(self.dtype), lookup.windows(grid + flow).to(self.dtype))
             for gru, part in zip(self.grus, gates, strict=True):
                 hidden = gru(hidden, motion, part)
-            flow = flow + self.flow_head(hidden).float()
+            update = self.flow_head(hidden).float()
+            flow = flow + update
+            # A GPU goes on, since the host would have to wait for the answer.
+            if self.converged_px and flow.is_cpu and 8 * torch.hypot(*update.unbind(1)).max() < self.converged_px:
+                break
         if self.mask_predictor is None:
             return flow, 8 * F.interpolate(flow, scale_factor=8, mode="bilinear", align_corners=True)
         return flow, combined(8 * flow, self.mask_predictor(hidden).float())
@@ -226,11 +249,6 @@ class RaftNetwork(nn.Module):
 
     def _first_held(self, batch: int, h: int, w: int) -> int:
         return first_held_level(*self.lookup, batch, h, w, self.levels)
-
-    def _lookup(self, f1: Tensor, f2: Tensor) -> Lookup:
-        """The correlation lookup for the features [B, C, h, w] of some pairs."""
-        first = self._first_held(f1.shape[0], *f1.shape[-2:])
-        return build_lookup(f1, f2, self.levels, self.radius, first, gathered=self._gathered)
 
 
 def combined(values: Tensor, weights: Tensor) -> Tensor:

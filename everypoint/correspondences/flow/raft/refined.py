@@ -6,6 +6,7 @@ which add up along a track. One level of DIS's patch search, started from RAFT's
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
@@ -13,6 +14,7 @@ import cv2
 import numpy as np
 
 from everypoint.base.artifacts.flows import decode_flow, encode_flow
+from everypoint.base.numerics.overlap import in_background
 from everypoint.correspondences.flow.compiled_dis import CompiledDis
 from everypoint.correspondences.flow.dis import LEAN, SMALLEST_SIDE, SMOOTHNESS_NEAR
 
@@ -22,7 +24,7 @@ class RefinedSession:
 
     def __init__(self, session: Any, frames: np.ndarray) -> None:
         self._session, self._frames, self.group_size = session, frames, session.group_size
-        self._search = CompiledDis(*LEAN, SMOOTHNESS_NEAR)
+        self._of_thread = threading.local()  # a search has buffers, so each thread needs its own
 
     def flows(self, source: int, targets: Sequence[int]) -> np.ndarray:
         """See :class:`everypoint.correspondences.flow.base.FlowSession`."""
@@ -34,11 +36,23 @@ class RefinedSession:
     def group_flows(
         self, plan: Mapping[int, Sequence[int]], advance: Callable[[int], None]
     ) -> Iterator[tuple[int, np.ndarray]]:
-        """See :class:`everypoint.correspondences.flow.base.GroupedFlows`."""
-        for source, encoded in self._session.group_flows(plan, advance):
-            for flow, target in zip(encoded, plan[source], strict=True):
-                flow[:] = encode_flow(self._refined(source, target, decode_flow(flow)))
-            yield source, encoded
+        """See :class:`everypoint.correspondences.flow.base.GroupedFlows`.
+
+        The sources of a group are complete at about the same time. Other threads search all their flows while the
+        network computes the next group.
+        """
+
+        def refine(job: tuple[int, np.ndarray, int]) -> tuple[int, np.ndarray, int]:
+            source, encoded, row = job
+            encoded[row] = encode_flow(self._refined(source, plan[source][row], decode_flow(encoded[row])))
+            return job
+
+        rough = self._session.group_flows(plan, advance)
+        jobs = ((source, encoded, row) for source, encoded in rough for row in range(len(encoded)))
+        pairs_per_group = self.group_size * max(map(len, plan.values()), default=0)
+        for source, encoded, row in in_background(refine, jobs, ahead=pairs_per_group + 1):
+            if row == len(encoded) - 1:
+                yield source, encoded
 
     def _refined(self, source: int, target: int, flow: np.ndarray) -> np.ndarray:
         """One flow [H, W, 2]. Unknown vectors stay unknown, and frames that are too small to search keep their flow."""
@@ -46,4 +60,6 @@ class RefinedSession:
             return flow
         first, second = (cv2.cvtColor(np.array(self._frames[t]), cv2.COLOR_RGB2GRAY) for t in (source, target))
         is_known = np.isfinite(flow)
-        return np.where(is_known, self._search.calc(first, second, np.where(is_known, flow, 0)), flow)
+        if not hasattr(self._of_thread, "search"):
+            self._of_thread.search = CompiledDis(*LEAN, SMOOTHNESS_NEAR)
+        return np.where(is_known, self._of_thread.search.calc(first, second, np.where(is_known, flow, 0)), flow)

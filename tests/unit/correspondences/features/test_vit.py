@@ -12,10 +12,11 @@ from everypoint.base.numerics.reproducible import threads
 from everypoint.config import features as options_of
 from everypoint.config.cost import Size
 from everypoint.correspondences.features.stored import compute_features, load_features
-from everypoint.correspondences.features.vit import Vit, build_network
+from everypoint.correspondences.features.vit import Vit, _resized, build_network
 from everypoint.correspondences.features.vit_weights import ARCHITECTURES, expected_shapes, load_vit
 from everypoint.errors import ConfigError
 from everypoint.geometry import sample_resized
+from tests.fakes.cuda import fake_cuda
 from tests.unit.correspondences.features import plain_vit
 from tests.unit.correspondences.flow.scenes import shifted_texture
 
@@ -126,7 +127,7 @@ def test_sizes_of_omnitrackfast(model, frame, size):
 def test_frames_are_resized_as_opencv_does(files):
     backend = Vit(options(files))
     frame = shifted_texture(1, (150, 211))[0]
-    image = backend._images(frame[None], (96, 128))[0].permute(1, 2, 0).double().numpy()
+    image = backend._images(_resized(frame[None], (96, 128)))[0].permute(1, 2, 0).double().numpy()
     levels = (image * (0.228, 0.224, 0.225) + (0.485, 0.456, 0.406)) * 255
     assert np.abs(levels - cv2.resize(frame, (128, 96))).max() < 1.01
     assert np.abs(levels - cv2.resize(frame, (128, 96), interpolation=cv2.INTER_AREA)).max() > 2
@@ -195,6 +196,17 @@ def test_calls_on_a_gpu_are_bounded_and_give_the_same(files, monkeypatch):
     backend._device = torch.device("cuda")
     assert 1 < backend._together(30 * 52) < 100
     assert backend._together(10**9) == 1
+
+
+@pytest.mark.slow
+def test_the_host_waits_for_a_gpu_only_to_read_the_features_of_a_call(files):
+    frames = shifted_texture(17, (32, 32))
+    with fake_cuda() as waits:
+        maps = Vit(options(files, resize="omnitrackfast"), "cuda").maps(frames, 2, 2)
+        next(maps)  # the weights are on the device, and the second call is queued
+        waits.clear()
+        assert len(list(maps)) == 16
+        assert waits == {"synchronize": 2}
 
 
 @pytest.mark.slow

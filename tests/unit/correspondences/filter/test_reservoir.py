@@ -10,7 +10,7 @@ from scipy import stats
 from everypoint.base.artifacts.flows import decode_flow, encode_flow
 from everypoint.correspondences.filter import reservoir
 from everypoint.correspondences.filter.reservoir import count_weights
-from everypoint.correspondences.filter.video import decoded, encoded
+from everypoint.correspondences.flow.on_device import decoded, encoded
 
 DRAWS = 6000
 WEIGHTS = {

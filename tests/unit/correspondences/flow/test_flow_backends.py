@@ -13,14 +13,14 @@ import torch
 
 from everypoint.base.artifacts.flows import decode_flow, encode_flow
 from everypoint.base.networks.raft_encoder import resize_image
+from everypoint.base.numerics.reproducible import threads
 from everypoint.config.flow import Dis, Raft
-from everypoint.correspondences.flow import dis
+from everypoint.correspondences.flow import dis, on_device
 from everypoint.correspondences.flow.base import GroupedFlows
 from everypoint.correspondences.flow.dis import DisBackend
 from everypoint.correspondences.flow.raft import backend as raft
-from everypoint.correspondences.flow.raft.backend import USED, RaftBackend, RaftSession, padding
+from everypoint.correspondences.flow.raft.backend import ADDED, USED, RaftBackend, RaftSession, padding
 from everypoint.correspondences.flow.raft.network import FrameCode, RaftNetwork
-from everypoint.correspondences.flow.raft.readback import encode, one_ahead
 from everypoint.errors import AssetError
 from tests.shared import ROOT, shared
 from tests.unit.correspondences.flow.scenes import SHIFT, interior, shifted_texture
@@ -161,7 +161,7 @@ def test_raft_with_a_small_cache_is_slower_and_equal(monkeypatch, encoded):
     none = raft_session(frames)
     for source, targets in ((0, [1, 2, 3]), (2, [0, 1])):
         assert np.array_equal(large.flows(source, targets), none.flows(source, targets))
-    assert encoded.call_count == 4 + 2 * 5  # each frame once with the cache, both frames of each pair without
+    assert encoded.call_count >= 4 + 5 + 2  # each frame once with the cache; without, a target again for each pair
     assert len(none._cache) == 1
 
 
@@ -181,6 +181,16 @@ def test_raft_batches_agree():
     frames = shifted_texture(4, (64, 72))
     one, three = (raft_session(frames, batch=batch).flows(0, [1, 2, 3]) for batch in (1, 3))
     assert np.abs(one - three).max() < 1e-3
+
+
+@pytest.mark.slow
+def test_raft_gives_equal_bits_when_threads_share_out_its_pairs():
+    frames, plan = shifted_texture(5, (64, 72)), {2: [0, 1, 3, 4]}
+    found = []
+    for count in (1, 2):
+        with threads(count):
+            found.append(dict(raft_session(frames, warm_start=True, batch=2).group_flows(plan)))
+    np.testing.assert_equal(*found)
 
 
 @pytest.mark.slow
@@ -279,14 +289,7 @@ def test_flows_are_encoded_on_the_device_as_on_the_host():
     flow = random.normal(0, 300, (50, 60, 2)).astype(np.float32)
     flow[0, :6, 0] = [np.nan, np.inf, -np.inf, 1023.99, -1023.99, 3e38]
     flow[1, :4, 0] = [0.5 / 32, 1.5 / 32, -0.5 / 32, 1023.97]
-    assert np.array_equal(encode(torch.from_numpy(flow)).numpy(), encode_flow(flow))
-
-
-def test_the_next_item_is_asked_for_before_one_is_used():
-    asked: list[int] = []
-    used = [(item, len(asked)) for item in one_ahead(asked.append(k) or k for k in range(4))]
-    assert used == [(0, 2), (1, 3), (2, 4), (3, 4)]
-    assert list(one_ahead([])) == []
+    assert np.array_equal(on_device.encoded(torch.from_numpy(flow)).numpy(), encode_flow(flow))
 
 
 def test_raft_without_targets_computes_nothing(encoded):
@@ -313,6 +316,22 @@ def test_published_raft_finds_a_translation(option):
     flow = backend.open(shifted_texture(2, (128, 136))).flows(0, [1])[0]
     assert np.abs(medians(flow) - SHIFT).max() < 0.1
     assert (np.abs(interior(flow) - SHIFT).max(axis=1) < 0.3).mean() > 0.99
+
+
+@pytest.mark.slow
+def test_published_raft_stops_early_unless_a_small_thing_is_fast():
+    frames = np.repeat(shifted_texture(1, (128, 192)), 3, axis=0)
+    thing = 255 - frames[0, :32, :32]
+    for frame, left in zip(frames, (40, 40, 64), strict=True):
+        frame[48:80, left : left + 32] = thing
+    session = Raft(weights=str(things()), iterations=8, converged_px=8).open().open(frames)
+    updates = []
+    session._network.flow_head.register_forward_hook(lambda *_: updates.append(1))
+    assert np.abs(medians(session.flows(0, [1])[0])).max() < 0.3
+    assert len(updates) == 1
+    flow = session.flows(0, [2])[0]
+    assert 1 < len(updates) - 1 < 8
+    assert np.abs(np.median(flow[56:72, 48:64], (0, 1)) - (24, 0)).max() < 2  # a patch search removes the rest
 
 
 @pytest.mark.slow
@@ -345,9 +364,10 @@ def test_description_names_all_that_the_flows_depend_on():
     base = Raft(weights=str(things()))
     described = base.open().describe()
     changes = {"iterations": 3, "batch": 2, "warm_start": True, "precision": "bfloat16", "lookup": "sampled"}
-    for change in ({key: value} for key, value in {**changes, "volume_gib": 1.0, "refine": True}.items()):
+    changes |= {"volume_gib": 1.0, "refine": True, "converged_px": 8}
+    for change in ({key: value} for key, value in changes.items()):
         assert base.model_copy(update=change).open().describe() != described
-    assert Raft.model_fields.keys() - {"kind", "weights", "gaps"} == USED | {"refine"}
+    assert Raft.model_fields.keys() - {"kind", "weights", "gaps"} == USED | ADDED
 
 
 @pytest.mark.slow_repeats

@@ -128,7 +128,7 @@ def test_the_estimate_of_a_call_is_what_its_tensors_take(small, batch, lookup, p
     source, target = frame_codes(network, 2, (160, 192))
     sources, targets = ([fresh(code) for _ in range(batch)] for code in (source, target))
     with PeakBytes() as memory:
-        network.pair_flows(sources, targets, 1, torch.zeros(batch, 2, 20, 24))
+        network.batch_flows(sources, targets, 1, torch.zeros(batch, 2, 20, 24), network._first_held(batch, 20, 24))
     assert 0.95 * memory.peak < network.call_bytes(batch, 20, 24) < 1.5 * memory.peak
 
 

@@ -1,5 +1,7 @@
 """How often the host waits for a GPU in RAFT. While it waits it queues no work, so the GPU runs idle afterwards."""
 
+from unittest import mock
+
 import numpy as np
 import pytest
 import torch
@@ -38,10 +40,18 @@ def test_the_mock_counts_waits():
 @pytest.mark.slow
 def test_a_call_waits_only_for_its_result(weights, lookup):
     with fake_cuda() as waits:
-        session = Raft(weights=weights, iterations=2, lookup=lookup).open("cuda").open(FRAMES)
+        session = Raft(weights=weights, iterations=2, converged_px=8, lookup=lookup).open("cuda").open(FRAMES)
         waits.clear()
         dict(session.group_flows({0: [1]}))
         assert waits.total() == 1, waits
+
+
+@pytest.mark.slow
+def test_the_next_group_is_queued_before_the_last_flows_of_one_are_read(weights):
+    with fake_cuda():
+        session = Raft(weights=weights, iterations=1).open("cuda").open(FRAMES)
+        with mock.patch.object(session._network, "pair_flows", wraps=session._network.pair_flows) as network:
+            assert [network.call_count for _ in session.group_flows({0: [1], 1: [0]})] == [2, 2]
 
 
 def test_sampling_a_map_never_waits():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import threading
 
 import numpy as np
 import pytest
@@ -13,7 +14,7 @@ from everypoint.base.artifacts.folder import sha256_of
 from everypoint.config.flow import Dis, Raft
 from everypoint.correspondences.flow import stored as run
 from everypoint.correspondences.flow.dis import DisSession
-from everypoint.correspondences.flow.raft.backend import RaftSession
+from everypoint.correspondences.flow.sweeps import calls
 from tests.unit.correspondences.flow.scenes import SHIFT, interior, shifted_texture
 from tests.unit.correspondences.flow.weights import random_network
 
@@ -84,6 +85,24 @@ def test_an_interrupted_run_goes_on_and_gives_equal_bytes(tmp_path, monkeypatch)
     assert hashes(tmp_path / "flow") == hashes(tmp_path / "undisturbed")
 
 
+def test_flows_are_computed_while_the_disk_is_busy(tmp_path, monkeypatch):
+    last_began, write, flows_of = threading.Event(), FlowShardWriter.write, DisSession.flows
+
+    def noted(self, source, targets):
+        if source == len(FRAMES) - 1:
+            last_began.set()
+        return flows_of(self, source, targets)
+
+    def slow(self, *given):
+        assert last_began.wait(60)
+        write(self, *given)
+
+    monkeypatch.setattr(DisSession, "flows", noted)
+    monkeypatch.setattr(FlowShardWriter, "write", slow)
+    compute(tmp_path / "flow")
+    assert FlowStore([tmp_path / "flow"]).sources() == list(range(len(FRAMES)))
+
+
 @pytest.fixture(scope="module")
 def raft(tmp_path_factory) -> Raft:
     """RAFT in groups of three sources: 0-2, 3-5 and 6."""
@@ -126,18 +145,17 @@ def test_an_interrupted_group_is_computed_whole_and_gives_equal_bytes(tmp_path, 
 @pytest.mark.slow
 def test_what_goes_through_a_network_together_does_not_depend_on_what_was_finished(tmp_path, monkeypatch, raft):
     seen = []
-    group_flows = RaftSession.group_flows
 
-    def noted(self, plan, advance):
-        seen.append(dict(plan))
-        return group_flows(self, plan, advance)
+    def noted(group, *given, **named):
+        seen.append(group)
+        return calls(group, *given, **named)
 
-    monkeypatch.setattr(RaftSession, "group_flows", noted)
-    monkeypatch.setattr(FlowShardWriter, "has", lambda self, source, targets: source in (0, 1, 3))
+    monkeypatch.setattr("everypoint.correspondences.flow.raft.backend.calls", noted)
+    monkeypatch.setattr(FlowShardWriter, "has", lambda self, source, targets: source in (0, 1, 2, 3))
     monkeypatch.setattr(FlowShardWriter, "write", lambda *given: None)
     monkeypatch.setattr(FlowShardWriter, "publish", lambda self: None)
     compute(tmp_path / "flow", frames=shifted_texture(7, (40, 48)), options=raft)
-    assert [list(group) for group in seen] == [[0, 1, 2], [3, 4, 5], [6]]
+    assert [list(group) for group in seen] == [[3, 4, 5], [6]]
 
 
 @pytest.mark.slow

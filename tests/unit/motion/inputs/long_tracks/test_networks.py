@@ -30,6 +30,8 @@ def all_networks(tmp_path, monkeypatch, encoded):
     """A video of two windows, and a preset with ResNet and DINOv2."""
     monkeypatch.setattr("everypoint.config.trackers.PIXELS", 1)
     monkeypatch.setattr("everypoint.motion.inputs.long_tracks.chained.SPAN_FRAMES", 8)
+    monkeypatch.setattr("everypoint.motion.inputs.long_tracks.chained.MIN_QUERIES_PER_THREAD", 16)
+    monkeypatch.setattr("everypoint.motion.inputs.long_tracks.chained.VOTES_AT_ONCE", 50)
     changes = {
         "features": {"weights": random_resnet(tmp_path)[1], "precision": "float32"},  # as on a GPU
         "long_tracks": {"per_frame": 40, "selected": 50},
@@ -64,7 +66,7 @@ def test_the_networks_run_on_a_gpu(all_networks, tmp_path):
     with fake_cuda() as waits:
         networks = Networks(*all_networks, "cuda")
         networks.resnet()
-        assert waits["cpu"] == len(networks.video.frames)
+        assert waits["synchronize"] == len(networks.video.frames)
         networks.write_all(tmp_path / "stored")
     found = StoredNetworks(*all_networks, tmp_path / "stored").resnet()
     np.testing.assert_allclose(found.astype(int), Networks(*all_networks, "cpu").resnet(), atol=1)
