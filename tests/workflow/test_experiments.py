@@ -65,8 +65,10 @@ def test_the_ladder_leads_to_omnimotion_raft():
     rung = runs_of(parse_config(READY["omnimotion-ladder"]))["resnet"].preset
     of_scale = {"optimize.steps", "optimize.per_frames"}
     of_long_videos = {"flow.gaps", "flow.refine", "features.model", "flow.precision"}
+    of_speed = {"flow.iterations", "flow.converged_px", "features.short_side"}
     without_effect = {"matches.chain"}
-    assert changed_options(load_preset("omnimotion-raft"), rung).keys() == of_scale | of_long_videos | without_effect
+    changed = changed_options(load_preset("omnimotion-raft"), rung).keys()
+    assert changed == of_scale | of_long_videos | of_speed | without_effect
 
 
 @pytest.fixture(scope="module")

@@ -80,7 +80,7 @@ MODEL_KEYS = {
     "omnimotion-depth": "ddb935fc",
     "omnimotion-fast": "d289af1c",
     "omnimotion-lite": "affc6e36",
-    "omnimotion-raft": "dcc32ef6",
+    "omnimotion-raft": "e9f8fa6e",
 }
 
 
