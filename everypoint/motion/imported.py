@@ -29,6 +29,7 @@ from everypoint.trackers.track_inputs import TrackInputs
 FORMAT = 1
 PARTS = ("deform_mlp", "feature_mlp", "color_mlp", "depth_mem", "depths", "num_imgs")
 MOST_FRAMES = 100_000
+RELEASED = {"near": -0.5, "far": 0.5}  # the depths with which OmniMotion's released DAVIS files were trained
 logger = logging.getLogger(__name__)
 
 
@@ -59,6 +60,9 @@ def read_checkpoint(path: Path, given: PublishedOptions, size: tuple[int, int]) 
         if own["format"] != FORMAT:
             raise ValueError("a newer everypoint has imported it")
         known = own["options"] | given.given()
+        if _is_released(content) and not RELEASED.keys() & known.keys():
+            logger.warning("%s looks like one of the released DAVIS files, so near -0.5 and far 0.5 apply.", path)
+            known |= RELEASED
         options: Any = checked(PublishedOptions, DEFAULTS | {"size": size} | known, str(path))
         if options.far <= options.near:
             raise ConfigError(f"far ({options.far:g}) must be larger than near ({options.near:g})")
@@ -70,10 +74,13 @@ def read_checkpoint(path: Path, given: PublishedOptions, size: tuple[int, int]) 
         raise InputError(what, "its tensors do not fit each other") from error
     except ValueError as error:
         raise InputError(what, str(error)) from error
-    later = any(sign in key for key in content["deform_mlp"] for sign in (".mask", "affine_mlp", "proj.2"))
-    if not later and not {"near", "far"} & known.keys():
-        logger.warning("%s looks like one of the released DAVIS files. These need near -0.5 and far 0.5.", path)
     return Checkpoint(model, content)
+
+
+def _is_released(content: dict[str, Any]) -> bool:
+    """Whether a checkpoint has the layout of OmniMotion's released DAVIS files: rays, no masks, no affine map."""
+    signs = ".mask", "affine_mlp", "proj.2"
+    return "color_mlp" in content and not any(sign in key for key in content["deform_mlp"] for sign in signs)
 
 
 def _loaded(path: Path, what: str) -> dict[str, Any]:

@@ -21,7 +21,10 @@ def published(path, variant="omnimotion", frames=4, size=(48, 64)):
     nvp = {"hidden": 16, "code_features": 16, "affine": "none" if variant == "released" else "large"}
     nvp |= {"code": "hash", "layers": 2} if variant == "hash" else {}
     field = {"hidden": 16, "encoding": "periodic-63" if variant == "hash" else "none"}
-    model = (Pixels(nvp=nvp) if variant == "depths" else RayField(nvp=nvp, field=field)).build(frames, size, 0)
+    depths = {"near": -0.5, "far": 0.5} if variant == "released" else {}
+    model = (Pixels(nvp=nvp) if variant == "depths" else RayField(nvp=nvp, field=field, **depths)).build(
+        frames, size, 0
+    )
     chain, state, generator = model.requires_grad_(False).bijection, {}, torch.Generator().manual_seed(0)
     if variant != "omnimotion":
         chain.load_state_dict(chain.state_dict() | {"order": torch.tensor([1, 0, 2, 1, 0, 2])})

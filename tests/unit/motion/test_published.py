@@ -46,7 +46,6 @@ def test_the_vectors_of_the_published_programs(name, mean, monkeypatch):
         content["deform_mlp"] = {
             k: v for k, v in content["deform_mlp"].items() if "affine" not in k and "mask" not in k
         }
-        options, flags = {"near": -0.5, "far": 0.5}, ["--near", "-0.5", "--far", "0.5"]
     with monkeypatch.context() as patch:
         patch.setattr(torch.serialization, "location_tag", lambda _: "cuda:0")
         torch.save(content, "model.pth")
