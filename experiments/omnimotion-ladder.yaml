@@ -27,4 +27,8 @@ variants:
   camera: {preset: surface-losses, optimize: {compensate_camera: true}}
   first-depth: {preset: camera, optimize: {depth_from_tracks: true}}
   resnet: {preset: first-depth, long_tracks: {features: {kind: resnet}}, semantic: {}} # DINO keeps the filter
+  stable: # the codes' norms and the couplings' axes are fixed, and batches are larger
+    preset: resnet
+    model: {nvp: {code_length: 2.0, axes: cyclic}, sampler: {points: 64}}
+    optimize: {learning_rate: 5.0e-3, code_learning_rate: 5.0e-3, log_every: 50}
   dis-resnet: {preset: omnimotion-fast} # DIS in place of RAFT and the filter

@@ -114,6 +114,11 @@ class NvpOptions(Options):
     """OmniMotion's bijection: affine couplings conditioned on a code of the frame."""
 
     blocks: PositiveInt = Field(6, description="Number of couplings.")
+    axes: Literal["random", "cyclic"] = Field(
+        "random",
+        description="The coordinates that the couplings change. random (published): permutations drawn from the seed; "
+        "cyclic: x, y, z, x, and so on.",
+    )
     hidden: PositiveInt = Field(256, description="Width of a coupling's network.")
     layers: PositiveInt = Field(3, description="Hidden layers of a coupling's network.")
     frequencies: PositiveInt = Field(4, description="Frequencies of the encoding of the two kept coordinates.")
@@ -129,7 +134,12 @@ class NvpOptions(Options):
     hash_grid: Runtime[Literal["auto", "torch", "tinycudann"]] = Field(
         "auto", description="What runs a hash grid in training. auto: tiny-cuda-nn on CUDA, if it is installed."
     )
-    code_features: PositiveInt = Field(128, description="Length of a frame's code.")
+    code_features: PositiveInt = Field(128, description="Features in a frame's code.")
+    code_length: PositiveFloat | None = Field(
+        None,
+        description="Scale every frame's code to this Euclidean norm, so that none can grow until the fit diverges. "
+        "Null (published): the norms are free.",
+    )
     freeze_code: Annotated[float, Field(ge=0, le=1)] | None = Field(
         None, description="Share of the steps after which the codes are frozen. Null: never."
     )
@@ -328,7 +338,7 @@ class Cadex(_OnPlanes):
 
     def step_cost(self, size: Size) -> StepCost:
         batch = self.sampler.pairs * self.sampler.points + 2 * self.sampler.long_points
-        return StepCost(11e-6 * batch, 150 + 6e-3 * batch)
+        return StepCost(11e-6 * batch, 150 + 9e-3 * batch)
 
 
 MotionModel = choice(ModelMethod)

@@ -62,7 +62,7 @@ def test_every_change_of_a_ready_experiment_has_an_effect(name, monkeypatch):
 
 
 def test_the_ladder_leads_to_omnimotion_raft():
-    rung = runs_of(parse_config(READY["omnimotion-ladder"]))["resnet"].preset
+    rung = runs_of(parse_config(READY["omnimotion-ladder"]))["stable"].preset
     of_scale = {"optimize.steps", "optimize.per_frames"}
     of_long_videos = {"flow.gaps", "flow.refine", "features.model", "flow.precision"}
     of_speed = {"flow.iterations", "flow.converged_px", "features.short_side"}

@@ -10,6 +10,7 @@ from __future__ import annotations
 import functools
 from typing import NamedTuple
 
+import numpy as np
 import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
@@ -144,10 +145,10 @@ class CadexBijection(Bijection):
         table = parts[0].table
         if not (torch.is_grad_enabled() and has_compiled_loops(table.device) and table.dtype == torch.float32):
             return self.local(self.canonical(points, i, parts), j, parts)
-        from everypoint.motion.cadex.loops import Couplings, Route, Stop, padded  # slow import
+        from everypoint.motion.cadex.loops import LANES, Couplings, Layout, Route, padded  # slow import
 
-        there = [Stop(block, axis, False, i) for block, axis in enumerate(self.axes)]
-        back = [stop._replace(inverse=True, frame=j) for stop in reversed(there)]
-        route = Route(there + back, self.resolutions, self.guard, SLOPE, POINTS_AT_ONCE)
-        weights = [tensor for block in parts for tensor in padded(*block)]
-        return Couplings.apply(points.T.contiguous(), route, *weights).T
+        weights = [torch.stack(of_blocks) for of_blocks in zip(*(padded(*block) for block in parts), strict=True)]
+        layout = Layout(self.resolutions, tuple(range(weights[0].shape[2] // LANES)))
+        times = torch.stack([i, j]).numpy() + sum(size * size for size in self.resolutions)  # they follow the planes
+        route = Route(self.stops(False, True), times, layout, self.guard, np.float32(SLOPE))
+        return Couplings.apply(points.T, route, *weights).T

@@ -2,12 +2,12 @@
 
 :meth:`everypoint.motion.cadex.bijection.Bijection.couple` is the plain form, and :mod:`.monotone` has the formulas of
 the piecewise-linear function. ``block`` is the arrays of a ``BlockWeights``, whose widths are multiples of ``LANES``. A
-few points at a time pass through the whole network, so its layers stay in the processor's cache.
+few points at a time pass through the whole network, so its layers stay in the processor's cache. Threads share out
+the points, and then the couplings, whose tables are too large for one gradient per part of the batch.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -16,11 +16,13 @@ import torch.nn.functional as F
 from torch import Tensor
 from torch.autograd.function import once_differentiable
 
+from everypoint.base.host.threads import in_threads
 from everypoint.base.numerics.compiled import compiled, inlined, subroutine
+from everypoint.base.numerics.reproducible import subnormals_flushed
 from everypoint.base.numerics.vectors import LANES, larger, load, store, total, zeros
+from everypoint.motion.layers.parts import PART, TILE, in_parts, part_count
 
 ONE, ZERO = np.float32(1), np.float32(0)
-TILE = 64  # points
 Arrays = tuple[np.ndarray, ...]
 
 
@@ -69,21 +71,9 @@ def _add(array: np.ndarray, index: int, vector: np.ndarray) -> None:
 
 
 @subroutine
-def _look_up_back(
-    table: np.ndarray,
-    layout: Layout,
-    kept: np.ndarray,
-    times: np.ndarray,
-    grad: np.ndarray,
-    of_table: np.ndarray,
-    of_kept: np.ndarray,
-) -> None:
-    """From the gradient [n, width] before the rectifier, add the table's and that [n, 2] before the tanh."""
-    width = LANES * len(layout.vectors)
-    for n in range(len(grad)):
-        for k in range(0, width, LANES):
-            _add(of_table, times[n] * width + k, load(grad, n * width + k))
-    first = 0
+def _look_up_back(table: np.ndarray, layout: Layout, kept: np.ndarray, grad: np.ndarray, of_kept: np.ndarray) -> None:
+    """From the gradient [n, width] before the rectifier, add that [n, 2] before the tanh."""
+    width, first = LANES * len(layout.vectors), 0
     for size in layout.sizes:
         half = np.float32((size - 1) / 2)
         for n in range(len(grad)):
@@ -95,12 +85,29 @@ def _look_up_back(
                 given = load(grad, n * width + k)
                 d00, d01 = d00 + given * load(table, upper + k), d01 + given * load(table, upper + width + k)
                 d10, d11 = d10 + given * load(table, lower + k), d11 + given * load(table, lower + width + k)
+            of_kept[n, 0] += half * (ONE - kept[n, 0] ** 2) * total((d10 - d00) * (ONE - b) + (d11 - d01) * b)
+            of_kept[n, 1] += half * (ONE - kept[n, 1] ** 2) * total((d01 - d00) * (ONE - a) + (d11 - d10) * a)
+        first += size * size
+
+
+@compiled
+def _add_to_table(layout: Layout, kept: np.ndarray, times: np.ndarray, grad: np.ndarray, of_table: np.ndarray) -> None:
+    """From the gradient [n, width] before the rectifier, add the table's."""
+    width, first = LANES * len(layout.vectors), 0
+    for n in range(len(grad)):
+        for k in range(0, width, LANES):
+            _add(of_table, times[n] * width + k, load(grad, n * width + k))
+    for size in layout.sizes:
+        for n in range(len(grad)):
+            (row, a), (column, b) = _cell(kept[n, 0], size), _cell(kept[n, 1], size)
+            upper = (first + row * size + column) * width
+            lower = upper + size * width
+            for k in range(0, width, LANES):
+                given = load(grad, n * width + k)
                 _add(of_table, upper + k, (ONE - a) * (ONE - b) * given)
                 _add(of_table, upper + width + k, (ONE - a) * b * given)
                 _add(of_table, lower + k, a * (ONE - b) * given)
                 _add(of_table, lower + width + k, a * b * given)
-            of_kept[n, 0] += half * (ONE - kept[n, 0] ** 2) * total((d10 - d00) * (ONE - b) + (d11 - d01) * b)
-            of_kept[n, 1] += half * (ONE - kept[n, 1] ** 2) * total((d01 - d00) * (ONE - a) + (d11 - d10) * a)
         first += size * size
 
 
@@ -117,8 +124,8 @@ def _add_product(into: np.ndarray, grad: np.ndarray, inputs: np.ndarray) -> None
         _add(into, k, load(product, k))
 
 
-@compiled
-def network(
+@subroutine
+def _network(
     block: Arrays, layout: Layout, kept: np.ndarray, times: np.ndarray, slope: np.float32, second: np.ndarray
 ) -> None:
     """Write the second hidden layer [n, width / 2]."""
@@ -135,8 +142,8 @@ def network(
                 store(out, row + k, larger(slope * value, value))
 
 
-@compiled
-def network_back(
+@subroutine
+def _network_back(
     block: Arrays,
     layout: Layout,
     kept: np.ndarray,
@@ -145,11 +152,15 @@ def network_back(
     second: np.ndarray,
     by_raw: np.ndarray,
     grad: np.ndarray,
+    of_first: np.ndarray,
     into: Arrays,
 ) -> np.ndarray:
-    """The gradient [n, 2] before the tanh from that of the result [n]. Those of the weights are added to ``into``."""
+    """The gradient [n, 2] before the tanh from that of the result [n].
+
+    ``of_first`` [n, width] gets that of the first layer. Those of the later weights are added to ``into``.
+    """
     table, middle, _, last, _ = block
-    of_table, of_middle, of_bias, of_last, of_last_bias = into
+    of_middle, of_bias, of_last, of_last_bias = into
     of_kept = np.zeros_like(kept)
     for first in range(0, len(kept), TILE):
         tile = slice(first, first + TILE)
@@ -164,17 +175,17 @@ def network_back(
         for row in range(0, of_second.size, len(of_bias)):
             for k in range(0, len(of_bias), LANES):
                 _add(of_bias, k, load(of_second, row + k))
-        of_hidden = np.dot(of_second, middle)
+        of_hidden = np.dot(of_second, middle, of_first[tile])
         hidden = np.empty_like(of_hidden)
         _look_up(table, layout, kept[tile], times[tile], slope, hidden)  # again, which is faster than storing it
         _add_product(of_middle, of_second, hidden)
         _leaky_back(of_hidden, hidden, slope)
-        _look_up_back(table, layout, kept[tile], times[tile], of_hidden, of_table, of_kept[tile])
+        _look_up_back(table, layout, kept[tile], of_hidden, of_kept[tile])
     return of_kept
 
 
-@compiled
-def monotone(value: np.ndarray, share: np.ndarray, guard: float, inverse: bool, slope_at: np.ndarray) -> None:
+@subroutine
+def _monotone(value: np.ndarray, share: np.ndarray, guard: float, inverse: bool, slope_at: np.ndarray) -> None:
     """Replace v [n] by f(v), and the sigmoids ``share`` [n, 10] by its derivatives by the raw parameters.
 
     ``slope_at`` [n] gets those by v.
@@ -208,23 +219,85 @@ def monotone(value: np.ndarray, share: np.ndarray, guard: float, inverse: bool, 
         slope_at[n] = slope
 
 
-class Stop(NamedTuple):
-    """One coupling on the route of N points."""
-
-    block: int
-    axis: int  # the coordinate that it changes
-    inverse: bool
-    frame: Tensor  # int64 [N], which conditions it
-
-
 class Route(NamedTuple):
-    """The couplings that points pass through, without their weights."""
+    """The couplings that N points pass through, without their weights."""
 
-    stops: list[Stop]
-    resolutions: tuple[int, ...]  # nodes per side of the planes
+    stops: np.ndarray  # int [S, 4]: the block, the axis that it changes, whether to invert it, its row of ``times``
+    times: np.ndarray  # int [passes, N], the rows of the points' frames in the tables
+    layout: Layout
     guard: float
-    slope: float  # of the leaky rectifiers
-    at_once: int  # points that pass through all stops together
+    slope: np.float32  # of the leaky rectifiers
+
+
+class Saved(NamedTuple):
+    """What the backward pass needs of S stops."""
+
+    kept: np.ndarray  # [S, N, 2], after the tanh
+    second: np.ndarray  # [S, N, width / 2], the second hidden layer
+    by_raw: np.ndarray  # [S, N, 10], the derivatives by the raw parameters
+    by_value: np.ndarray  # [S, N]
+
+
+@subroutine
+def _block(weights: Arrays, block: int) -> Arrays:
+    return weights[0][block], weights[1][block], weights[2][block], weights[3][block], weights[4][block]
+
+
+@compiled
+def _forward(weights: Arrays, route: Route, points: np.ndarray, saved: Saved, begin: int, end: int) -> None:
+    """Move the columns from ``begin`` to ``end`` of points [3, N] in place, and fill their share of ``saved``."""
+    for stop in range(len(route.stops)):
+        number, axis, inverse, row = route.stops[stop]
+        block = _block(weights, number)
+        for first in range(begin, end, PART):
+            part = slice(first, min(first + PART, end))
+            kept, second, shares = saved.kept[stop][part], saved.second[stop][part], saved.by_raw[stop][part]
+            for n in range(len(kept)):
+                for k in range(2):
+                    kept[n, k] = np.tanh(np.float32(points[k + (k >= axis), first + n]))
+            _network(block, route.layout, kept, route.times[row][part], route.slope, second)
+            np.dot(second, block[3].T, shares)
+            for n in range(len(shares)):
+                for k in range(shares.shape[1]):
+                    shares[n, k] = ONE / (ONE + np.exp(-shares[n, k] - block[4][k]))
+            _monotone(points[axis][part], shares, route.guard, inverse > 0, saved.by_value[stop][part])
+
+
+@compiled
+def _backward(
+    weights: Arrays,
+    route: Route,
+    saved: Saved,
+    of_points: np.ndarray,
+    of_first: np.ndarray,
+    into: Arrays,
+    begin: int,
+    end: int,
+) -> None:
+    """Turn these columns of the gradient [3, N] of the moved points into that of the given ones.
+
+    ``of_first`` [S, N, width] gets the gradients of the first layers, and ``into`` each part's of the later weights.
+    """
+    for stop in range(len(route.stops) - 1, -1, -1):
+        number, axis, _, row = route.stops[stop]
+        for first in range(begin, end, PART):
+            part, own = slice(first, min(first + PART, end)), (first // PART, number)
+            of_kept = _network_back(
+                _block(weights, number),
+                route.layout,
+                saved.kept[stop][part],
+                route.times[row][part],
+                route.slope,
+                saved.second[stop][part],
+                saved.by_raw[stop][part],
+                of_points[axis][part],
+                of_first[stop][part],
+                (into[0][own], into[1][own], into[2][own], into[3][own]),
+            )
+            for n in range(len(of_kept)):
+                of_points[axis, first + n] *= saved.by_value[stop, first + n]
+                for k in range(2):
+                    of_points[k + (k >= axis), first + n] += of_kept[n, k]
 
 
 def padded(table: Tensor, middle: Tensor, middle_bias: Tensor, last: Tensor, last_bias: Tensor) -> list[Tensor]:
@@ -235,45 +308,36 @@ def padded(table: Tensor, middle: Tensor, middle_bias: Tensor, last: Tensor, las
 
 
 class Couplings(torch.autograd.Function):
-    """Points [3, N] after all stops of a route. ``weights`` are the :func:`padded` tensors of all blocks."""
+    """Points [3, N] after all stops of a route. ``weights`` are the :func:`padded` tensors, stacked over the blocks."""
 
     @staticmethod
     def forward(ctx: Any, points: Tensor, route: Route, *weights: Tensor) -> Tensor:
         """Move the points."""
-        moved, blocks, ctx.passes = points.clone(), _blocks(weights), []
-        layout = Layout(route.resolutions, tuple(range(weights[0].shape[1] // LANES)))
-        first_time = sum(size * size for size in route.resolutions)  # the table's rows of times follow the planes
-        for first in range(0, points.shape[1], route.at_once):
-            some, saved = slice(first, first + route.at_once), []
-            for stop in route.stops:
-                _, middle, _, last, last_bias = block = blocks[stop.block]
-                kept = torch.stack([moved[axis, some].float().tanh() for axis in range(3) if axis != stop.axis], 1)
-                second, by_value = kept.new_empty(len(kept), len(middle)), kept.new_empty(len(kept))
-                times = stop.frame[some].numpy() + first_time
-                inputs = block, layout, kept.numpy(), times, np.float32(route.slope), second.numpy()
-                network(*inputs)
-                by_raw = F.linear(second, torch.from_numpy(last), torch.from_numpy(last_bias)).sigmoid_().numpy()
-                monotone(moved[stop.axis, some].numpy(), by_raw, route.guard, stop.inverse, by_value.numpy())
-                saved.append((stop, inputs, by_raw, by_value.numpy()))
-            ctx.passes += [(some, *of_stop) for of_stop in reversed(saved)]
-        ctx.save_for_backward(*weights)
-        return moved
+        moved, arrays = points.numpy().copy(), tuple(tensor.detach().numpy() for tensor in weights)
+        (stops, count), (_, parameters, second) = (len(route.stops), points.shape[1]), arrays[3].shape
+        saved = Saved(*(np.empty((stops, count, *own), np.float32) for own in ([2], [second], [parameters], [])))
+        in_parts(_forward, count, arrays, route, moved, saved)
+        ctx.given = arrays, route, saved
+        return torch.from_numpy(moved)
 
     @staticmethod
     @once_differentiable
     def backward(ctx: Any, grad: Tensor) -> tuple[Tensor | None, ...]:
         """Gradients of the points and of the weights. They need no more than single precision."""
+        weights, route, saved = ctx.given
+        count, of_tables = grad.shape[1], np.empty_like(weights[0])
         of_points = grad.numpy().astype(np.float32, "C")
-        of_weights = [torch.zeros_like(tensor) for tensor in ctx.saved_tensors]
-        into = _blocks(of_weights)
-        for some, stop, inputs, by_raw, by_value in ctx.passes:
-            of_kept = network_back(*inputs, by_raw, of_points[stop.axis, some], into[stop.block])
-            of_points[[axis for axis in range(3) if axis != stop.axis], some] += of_kept.T
-            of_points[stop.axis, some] *= by_value
-        return torch.from_numpy(of_points).to(grad.dtype), None, *of_weights
+        of_first = np.empty((len(route.stops), count, of_tables.shape[2]), np.float32)
+        into = tuple(np.zeros((part_count(count), *array.shape), np.float32) for array in weights[1:])
+        in_parts(_backward, count, weights, route, saved, of_points, of_first, into)
 
+        @subnormals_flushed()
+        def fill_table(block: int) -> None:
+            of_tables[block] = 0
+            for stop in np.flatnonzero(route.stops[:, 0] == block):
+                times = route.times[route.stops[stop, 3]]
+                _add_to_table(route.layout, saved.kept[stop], times, of_first[stop], of_tables[block])
 
-def _blocks(weights: Sequence[Tensor]) -> list[Arrays]:
-    """The five arrays of each block, which share their memory with the tensors."""
-    arrays = tuple(tensor.detach().numpy() for tensor in weights)
-    return [arrays[first : first + 5] for first in range(0, len(arrays), 5)]
+        list(in_threads(fill_table, range(len(of_tables))))
+        of_weights = of_tables, *(of.sum(0) for of in into)
+        return torch.from_numpy(of_points).to(grad.dtype), None, *map(torch.from_numpy, of_weights)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
+import numpy as np
 import torch
 from torch import Tensor, nn
 
@@ -29,15 +30,25 @@ class Chain(nn.Module):
     precision: torch.dtype | None = None  # of the coordinates; None: that of the points
     order: Tensor
 
-    def draw_axes(self, blocks: int, generator: torch.Generator) -> None:
-        """Use random permutations of (x, y, z). They are part of the state dict (``order``)."""
+    def draw_axes(self, blocks: int, generator: torch.Generator, *, cyclic: bool = False) -> None:
+        """Use random permutations of (x, y, z), or that order itself. They are part of the state dict (``order``)."""
         order = torch.cat([torch.randperm(3, generator=generator) for _ in range(-(-blocks // 3))])
-        self.register_buffer("order", order[:blocks].clone())
+        self.register_buffer("order", torch.arange(blocks) % 3 if cyclic else order[:blocks].clone())
         self.axes = self.order.tolist()
 
     def _load_from_state_dict(self, state_dict: dict, prefix: str, *args: object) -> None:
         super()._load_from_state_dict(state_dict, prefix, *args)
         self.axes = self.order.tolist()
+
+    def stops(self, *inverses: bool) -> np.ndarray:
+        """For compiled loops, the couplings [S, 4] of some passes: block, axis, whether it is inverted, and pass."""
+        blocks = list(enumerate(self.axes))
+        rows = [
+            (block, axis, inverse, number)
+            for number, inverse in enumerate(inverses)
+            for block, axis in (reversed(blocks) if inverse else blocks)
+        ]
+        return np.array(rows, np.int64)
 
     def couple(self, block: int, value: Tensor, kept: Tensor, frame: Tensor, parts: Any, inverse: bool) -> Tensor:
         """A coordinate [...] after a block or its inverse, from the other two [..., 2]."""

@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
+import numpy as np
 import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
@@ -85,10 +86,17 @@ class Conditioner(nn.Module):
         first = self.first.weight[:, self.code_features :].contiguous()
         return by_rays(lambda *piece: self._network(*piece, first), kept, part)
 
-    def layers(self, parts: Tensor) -> list[Tensor]:
-        """Weight and bias of each layer; that of the second are the parts [T, hidden] of all frames."""
-        later = [tensor for layer in (*self.middle, self.last) for tensor in (layer.weight, layer.bias)]
-        return [self.point.weight, self.point.bias, self.first.weight[:, self.code_features :], parts, *later]
+    def weights(self, parts: Tensor) -> list[Tensor]:
+        """Its share of :class:`everypoint.motion.omnimotion.loops.Weights`, with all frames' parts [T, hidden]."""
+        middle = [self.first.weight[:, self.code_features :], *(layer.weight for layer in self.middle)]
+        biases = torch.stack([self.point.bias, *(layer.bias for layer in self.middle)])
+        return [
+            self.point.weight.T,
+            torch.stack(middle).mT,
+            torch.cat([biases, parts]),
+            self.last.weight,
+            self.last.bias,
+        ]
 
     def _network(self, kept: Tensor, part: Tensor, first: Tensor) -> Tensor:
         hidden = dense(self.encode(kept), self.point.weight, self.point.bias, slope=SLOPE)
@@ -172,8 +180,8 @@ class NvpBijection(Chain):
 
     def __init__(self, frames: int, options: NvpOptions, generator: torch.Generator) -> None:
         super().__init__()
-        self.draw_axes(options.blocks, generator)
-        self.code = options.code
+        self.draw_axes(options.blocks, generator, cyclic=options.axes == "cyclic")
+        self.code, self._code_length = options.code, options.code_length
         times = torch.arange(1, frames + 1, dtype=torch.float64) / frames  # (0, 1]
         self.register_buffer("times", times.float()[:, None], persistent=False)
         if self.code == "hash":
@@ -204,7 +212,8 @@ class NvpBijection(Chain):
         if self.codes_frozen:
             return self.frozen
         times = self.times
-        return self.code_net(torch.cat([times, torch.log1p(times)], -1) if self.code == "hash" else times)
+        codes = self.code_net(torch.cat([times, torch.log1p(times)], -1) if self.code == "hash" else times)
+        return codes if self._code_length is None else self._code_length * F.normalize(codes, dim=-1)
 
     def freeze(self) -> None:
         """Replace the code net by a table of its current values."""
@@ -244,17 +253,31 @@ class NvpBijection(Chain):
         shift = bounded(shift, SHIFT_LIMIT).double()
         return value * scale + shift if inverse else (value - shift) / scale
 
-    def _coupled(self, coordinates: list[Tensor], frame: Tensor, parts: FrameParts, inverse: bool) -> list[Tensor]:
-        compiled = parts.compiled and has_compiled_loops(frame.device) and parts.blocks[0].dtype == torch.float32
-        if self._has_plugins or not (compiled and len(frame)):
-            return super()._coupled(coordinates, frame, parts, inverse)
-        from everypoint.motion.omnimotion.loops import Couplings  # slow import
+    def carry(self, points: Tensor, i: Tensor, j: Tensor, parts: FrameParts) -> Tensor:
+        """Local points [R, K, 3] of frames i [R] -> local points of frames j [R]."""
+        if self.affine is None and self._is_compiled(i, parts):
+            return self._by_loops(points.double(), [(i, False), (j, True)], parts)
+        return self.local(self.canonical(points, i, parts), j, parts)
 
-        points, blocks = torch.stack(coordinates), range(len(self.axes))[:: -1 if inverse else 1]
-        route = [self.axes[k] for k in blocks], inverse, SLOPE, (LOG_SCALE_LIMIT, SHIFT_LIMIT)
-        layers = [tensor for k in blocks for tensor in self.conditioners[k].layers(parts.blocks[k])]
-        frames = frame.repeat_interleave(points[0, 0].numel())
-        return list(Couplings.apply(points.flatten(1), frames, route, *layers).view_as(points))
+    def _coupled(self, coordinates: list[Tensor], frame: Tensor, parts: FrameParts, inverse: bool) -> list[Tensor]:
+        if not self._is_compiled(frame, parts):
+            return super()._coupled(coordinates, frame, parts, inverse)
+        return list(self._by_loops(torch.stack(coordinates, -1), [(frame, inverse)], parts).unbind(-1))
+
+    def _is_compiled(self, frame: Tensor, parts: FrameParts) -> bool:
+        is_possible = has_compiled_loops(frame.device) and parts.blocks[0].dtype == torch.float32
+        return parts.compiled and is_possible and not self._has_plugins
+
+    def _by_loops(self, points: Tensor, passes: list[tuple[Tensor, bool]], parts: FrameParts) -> Tensor:
+        """Points [R, K, 3] after some passes through all couplings. Each has frames [R], and may be the inverse."""
+        from everypoint.motion.omnimotion.loops import Couplings, Route, Weights, padded  # slow import
+
+        stops = self.stops(*(inverse for _, inverse in passes))
+        frames = np.stack([frame.numpy().repeat(points.shape[1]) for frame, _ in passes])
+        route = Route(stops, frames, np.float32(SLOPE), LOG_SCALE_LIMIT, SHIFT_LIMIT)
+        each = (conditioner.weights(part) for conditioner, part in zip(self.conditioners, parts.blocks, strict=True))
+        weights = padded(Weights(*map(torch.stack, zip(*each, strict=True))))
+        return Couplings.apply(points.flatten(0, 1), route, *weights).view_as(points)
 
     def planar(self, x: Tensor, y: Tensor, z: Tensor, frame: Tensor, parts: FrameParts, inverse: bool) -> tuple:
         if self.affine is None:

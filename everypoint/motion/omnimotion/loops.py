@@ -1,125 +1,259 @@
-"""The chain of Real-NVP couplings and its gradient for small batches on a CPU: matrix products, and compiled loops.
+"""The chain of Real-NVP couplings and its gradient as compiled loops, for training on a CPU.
 
-:meth:`everypoint.motion.omnimotion.bijection.NvpBijection.couple` is the plain form. For a thousand points, its many
-small operators take longer than its products.
+:meth:`everypoint.motion.omnimotion.bijection.NvpBijection.couple` is the plain form. A few points at a time pass
+through a whole network, so its layers stay in the processor's cache. The backward pass computes them again, which is
+faster than storing them.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 import torch
+import torch.nn.functional as F
 from torch import Tensor
+from torch.autograd.function import once_differentiable
 
-from everypoint.base.numerics.compiled import compiled
-from everypoint.base.numerics.reproducible import product
-from everypoint.motion.layers.linear import weight_gradient
+from everypoint.base.numerics.compiled import compiled, subroutine
+from everypoint.base.numerics.vectors import LANES, WIDE_LANES, larger, load, load_wide, store
+from everypoint.motion.layers.parts import PART, TILE, in_parts, part_count
+from everypoint.motion.layers.products import add_product
 
-
-@compiled
-def _encode(kept: np.ndarray, sines: np.ndarray, cosines: np.ndarray, out: np.ndarray) -> None:
-    """The periodic encoding [width, N] of two coordinates [2, N], from the waves of its lowest frequency."""
-    for row in range(len(out)):
-        k, below = row % 2, (row - 2) // 4 * 4 - 2 + row % 2
-        given = kept[k] if row < 2 else sines[k] if row < 4 else cosines[k]
-        for n in range(len(given)):
-            if row < 6:
-                out[row, n] = given[n]
-            else:
-                sine, cosine = out[below, n], out[below + 2, n]
-                out[row, n] = (sine + sine) * cosine if row % 4 >= 2 else (cosine - sine) * (cosine + sine)
+WAVES, SAVED = 6, 9  # saved per point and coupling: the start of the encoding, then three derivatives
 
 
-@compiled
+class Weights(NamedTuple):
+    """The networks of B couplings, each with L + 1 hidden layers of width H. Matrices are [inputs, outputs]."""
+
+    first: Any  # [B, encoding, H]
+    middle: Any  # [B, L, H, H]
+    biases: Any  # [B, L + T, H]: those of all hidden layers but the second, which follows with one per frame
+    last: Any  # [B, 2, H], transposed
+    last_bias: Any  # [B, 2]
+
+
+class Route(NamedTuple):
+    """The couplings that N points pass through, without their weights."""
+
+    stops: np.ndarray  # int [S, 4]: the block, the axis that it changes, whether to invert it, its row of ``frames``
+    frames: np.ndarray  # int [passes, N]
+    slope: np.float32  # of the leaky rectifiers
+    log_scale_limit: float
+    shift_limit: float
+
+
+@subroutine
+def _bias_row(layer: int, layers: int, frame: int) -> int:
+    return layers + frame if layer == 1 else max(layer - 1, 0)
+
+
+@subroutine
+def _encode(saved: np.ndarray, out: np.ndarray) -> None:
+    """The periodic encoding [n, width] from its first ``WAVES`` columns, by doubling the angles."""
+    for n in range(len(out)):
+        for k in range(WAVES):
+            out[n, k] = saved[n, k]
+        for first in range(WAVES, out.shape[1], 4):
+            for k in range(first, first + 2):
+                sine, cosine = out[n, k - 4], out[n, k - 2]
+                out[n, k], out[n, k + 2] = (sine + sine) * cosine, (cosine - sine) * (cosine + sine)
+
+
+@subroutine
 def _encode_back(grad: np.ndarray, encoded: np.ndarray, axis: int, of_points: np.ndarray) -> None:
-    """Add to the gradient [3, N] of the two coordinates besides ``axis`` what comes from that of their encoding."""
-    for k in range(2):
-        out, frequency = of_points[k + (k >= axis)], math.pi
-        for n in range(len(out)):
-            out[n] += grad[n, k]
-        for row in range(2 + k, len(encoded), 4):
-            for n in range(len(out)):
-                out[n] += frequency * (grad[n, row] * encoded[row + 2, n] - grad[n, row + 2] * encoded[row, n])
-            frequency *= 2
+    """Add to the gradient [n, 3] of the two coordinates besides ``axis`` what comes from that of their encoding."""
+    for n in range(len(encoded)):
+        for k in range(2):
+            total, frequency = grad[n, k], np.float32(math.pi)
+            for sine in range(2 + k, encoded.shape[1], 4):
+                total += frequency * (grad[n, sine] * encoded[n, sine + 2] - grad[n, sine + 2] * encoded[n, sine])
+                frequency += frequency
+            of_points[n, k + (k >= axis)] += total
+
+
+@subroutine
+def _hidden_layers(
+    weights: Weights, block: int, encoded: np.ndarray, frames: np.ndarray, slope: np.float32, hidden: np.ndarray
+) -> None:
+    """Write all hidden layers [L + 1, at least n, H] of an encoding [n, width]."""
+    count, width, biases = len(encoded), hidden.shape[2], weights.biases[block]
+    for layer in range(len(hidden)):
+        out = hidden[layer][:count]
+        for n in range(count):
+            row = _bias_row(layer, len(hidden) - 1, frames[n])
+            for k in range(0, width, WIDE_LANES):
+                store(out, n * width + k, load_wide(biases, row * width + k))
+        if layer:
+            add_product(hidden[layer - 1][:count], weights.middle[block, layer - 1], out)
+        else:
+            add_product(encoded, weights.first[block], out)
+        for k in range(0, out.size, LANES):
+            store(out, k, larger(slope * load(out, k), load(out, k)))
+
+
+@subroutine
+def _save_waves(points: np.ndarray, axis: int, saved: np.ndarray) -> None:
+    """Write the two coordinates besides ``axis``, and the sines and cosines of their lowest frequency."""
+    for n in range(len(points)):
+        for k in range(2):
+            kept = np.float32(points[n, k + (k >= axis)])
+            angle = np.float32(math.pi) * kept
+            saved[n, k], saved[n, 2 + k], saved[n, 4 + k] = kept, np.sin(angle), np.cos(angle)
+
+
+@subroutine
+def _move(weights: Weights, route: Route, stop: int, hidden: np.ndarray, points: np.ndarray, saved: np.ndarray) -> None:
+    """Apply the last layer's log scale and shift, and save the derivatives by both and by the coordinate."""
+    block, axis, inverse, _ = route.stops[stop]
+    last, limit = weights.last[block], route.shift_limit
+    for n in range(len(points)):
+        raw_scale, raw_shift = weights.last_bias[block, 0], weights.last_bias[block, 1]
+        for k in range(hidden.shape[1]):
+            raw_scale += hidden[n, k] * last[0, k]
+            raw_shift += hidden[n, k] * last[1, k]
+        log_scale = min(max(raw_scale, -route.log_scale_limit), route.log_scale_limit)
+        inner = min(max(raw_shift, -limit), limit)
+        beyond = 0.0 if inner == raw_shift else math.tanh((raw_shift - inner) / limit)
+        scale, shift = math.exp(log_scale if inverse else -log_scale), inner + limit * beyond
+        scaled = scale * (points[n, axis] if inverse else shift - points[n, axis])
+        points[n, axis] = scaled + shift if inverse else -scaled
+        saved[n, WAVES] = scaled if log_scale == raw_scale else 0.0
+        saved[n, WAVES + 1], saved[n, WAVES + 2] = (1 - beyond * beyond) * (1.0 if inverse else -scale), scale
 
 
 @compiled
-def _activate(x: np.ndarray, bias: np.ndarray, frames: np.ndarray, slope: float) -> None:
-    """Add the bias, of which there is one or one per frame, and apply a leaky rectifier, in place."""
-    for n in range(len(x)):
-        t = frames[n] if len(bias) > 1 else 0
-        for k in range(x.shape[1]):
-            value = x[n, k] + bias[t, k]
-            x[n, k] = value if value > 0 else slope * value
+def _forward(weights: Weights, route: Route, points: np.ndarray, saved: np.ndarray, begin: int, end: int) -> None:
+    """Move the rows from ``begin`` to ``end`` of points [N, 3] in place, and fill theirs of ``saved`` [S, N, SAVED]."""
+    encoded = np.empty((TILE, weights.first.shape[1]), np.float32)
+    hidden = np.empty((weights.middle.shape[1] + 1, TILE, weights.first.shape[2]), np.float32)
+    for stop in range(len(route.stops)):
+        block, axis, _, row = route.stops[stop]
+        for first in range(begin, end, TILE):
+            some = points[first : min(first + TILE, end)]
+            _save_waves(some, axis, saved[stop][first:])
+            _encode(saved[stop][first:], encoded[: len(some)])
+            _hidden_layers(weights, block, encoded[: len(some)], route.frames[row][first:], route.slope, hidden)
+            _move(weights, route, stop, hidden[-1], some, saved[stop][first:])
+
+
+@subroutine
+def _move_back(
+    last: np.ndarray,
+    hidden: np.ndarray,
+    saved: np.ndarray,
+    axis: int,
+    of_points: np.ndarray,
+    of_last: np.ndarray,
+    of_bias: np.ndarray,
+    of_hidden: np.ndarray,
+) -> None:
+    """Add the last layer's gradients, write that of its input, and scale that of the changed coordinate."""
+    for n in range(len(of_points)):
+        grad = of_points[n, axis]
+        of_scale, of_shift = grad * saved[n, WAVES], grad * saved[n, WAVES + 1]
+        of_points[n, axis] = grad * saved[n, WAVES + 2]
+        of_bias[0] += of_scale
+        of_bias[1] += of_shift
+        for k in range(hidden.shape[1]):
+            of_hidden[n, k] = of_scale * last[0, k] + of_shift * last[1, k]
+        for k in range(hidden.shape[1]):
+            of_last[0, k] += of_scale * hidden[n, k]
+        for k in range(hidden.shape[1]):
+            of_last[1, k] += of_shift * hidden[n, k]
+
+
+@subroutine
+def _activate_back(
+    grad: np.ndarray, hidden: np.ndarray, layer: int, frames: np.ndarray, slope: np.float32, of_biases: np.ndarray
+) -> None:
+    """Turn the gradient [n, H] of one of the ``hidden`` layers into that before its rectifier, and add its bias's."""
+    out = hidden[layer]
+    for n in range(len(grad)):
+        row = _bias_row(layer, len(hidden) - 1, frames[n])
+        for k in range(grad.shape[1]):
+            grad[n, k] *= np.float32(1) if out[n, k] > 0 else slope
+        for k in range(grad.shape[1]):
+            of_biases[row, k] += grad[n, k]
 
 
 @compiled
-def _activate_back(grad: np.ndarray, x: np.ndarray, of_bias: np.ndarray, frames: np.ndarray, slope: float) -> None:
-    for n in range(len(x)):
-        t = frames[n] if len(of_bias) > 1 else 0
-        for k in range(x.shape[1]):
-            value = grad[n, k] * (np.float32(1) if x[n, k] > 0 else slope)
-            grad[n, k] = value
-            of_bias[t, k] += value
+def _backward(
+    weights: Weights,
+    transposed: tuple[np.ndarray, np.ndarray],
+    route: Route,
+    saved: np.ndarray,
+    of_points: np.ndarray,
+    into: Weights,
+    begin: int,
+    end: int,
+) -> None:
+    """Turn these rows of the gradient [N, 3] of the moved points into that of the given ones.
+
+    ``into`` has the gradients of the weights for each part of the points. ``transposed`` are the first two weights.
+    """
+    room = np.empty((TILE, weights.first.shape[1]), np.float32)
+    hidden = np.empty((weights.middle.shape[1] + 1, TILE, weights.first.shape[2]), np.float32)
+    of_hidden, of_encoded = np.empty_like(hidden), np.empty((TILE, transposed[0].shape[2]), np.float32)
+    for stop in range(len(route.stops) - 1, -1, -1):
+        block, axis, _, row = route.stops[stop]
+        for first in range(begin, end, TILE):
+            some, own = of_points[first : min(first + TILE, end)], (first // PART, block)
+            count, frames, kept = len(some), route.frames[row][first:], saved[stop][first:]
+            encoded, last = room[:count], weights.last[block]
+            _encode(kept, encoded)
+            _hidden_layers(weights, block, encoded, frames, route.slope, hidden)
+            _move_back(last, hidden[-1], kept, axis, some, into.last[own], into.last_bias[own], of_hidden[-1])
+            for layer in range(len(hidden) - 1, -1, -1):
+                grad = of_hidden[layer][:count]
+                _activate_back(grad, hidden, layer, frames, route.slope, into.biases[own])
+                if layer:
+                    add_product(hidden[layer - 1][:count].T, grad, into.middle[own][layer - 1])
+                    of_hidden[layer - 1].fill(0)
+                    add_product(grad, transposed[1][block, layer - 1], of_hidden[layer - 1])
+                else:
+                    add_product(encoded.T, grad, into.first[own])
+                    of_encoded.fill(0)
+                    add_product(grad, transposed[0][block], of_encoded)
+            _encode_back(of_encoded, encoded, axis, some)
 
 
-@compiled
-def _move(values: np.ndarray, raw: np.ndarray, inverse: bool, limits: tuple[float, float], slopes: np.ndarray) -> None:
-    """Apply log scales and shifts [N, 2] in place. ``slopes`` [N, 3] get the derivatives by both and by the value."""
-    for n in range(len(values)):
-        log_scale, inner = min(max(raw[n, 0], -limits[0]), limits[0]), min(max(raw[n, 1], -limits[1]), limits[1])
-        beyond = 0.0 if inner == raw[n, 1] else math.tanh((raw[n, 1] - inner) / limits[1])
-        scale, shift = math.exp(log_scale if inverse else -log_scale), inner + limits[1] * beyond
-        scaled = scale * (values[n] if inverse else shift - values[n])
-        values[n] = scaled + shift if inverse else -scaled
-        slopes[n, 0] = scaled if log_scale == raw[n, 0] else 0.0
-        slopes[n, 1], slopes[n, 2] = (1 - beyond * beyond) * (1.0 if inverse else -scale), scale
+def padded(weights: Weights) -> Weights:
+    """The same networks as tensors, with zeros that fill the last vector of each hidden layer."""
+    if not (more := -weights.first.shape[2] % WIDE_LANES):
+        return weights
+    first, biases, last = (F.pad(tensor, (0, more)) for tensor in (weights.first, weights.biases, weights.last))
+    return Weights(first, F.pad(weights.middle, (0, more, 0, more)), biases, last, weights.last_bias)
+
+
+def _transposed(matrices: np.ndarray) -> np.ndarray:
+    """Matrices [..., n, m] from [..., m, n], with columns of zeros that fill the last vector."""
+    *shape, rows, columns = matrices.shape
+    found = np.zeros((*shape, columns, rows + -rows % WIDE_LANES), np.float32)
+    found[..., :rows] = matrices.swapaxes(-1, -2)
+    return found
 
 
 class Couplings(torch.autograd.Function):
-    """Points float64 [3, N] of frames [N] after couplings, or after their inverses.
-
-    ``route`` has their axes in the order of use, whether to invert, the rectifiers' slope, and the limits of log scale
-    and shift. ``layers`` are the weight and bias of each layer of each coupling; a bias may have one row per frame.
-    """
+    """Points float64 [N, 3] after all stops of a route. ``weights`` are the result of :func:`padded`."""
 
     @staticmethod
-    def forward(ctx: Any, points: Tensor, frames: Tensor, route: Sequence[Any], *layers: Tensor) -> Tensor:
+    def forward(ctx: Any, points: Tensor, route: Route, *weights: Tensor) -> Tensor:
         """Move the points."""
-        axes, inverse, slope, limits = route
-        moved, each = points.numpy().copy(), len(layers) // len(axes)
-        ctx.activation, ctx.stops = (frames.contiguous().numpy(), np.float32(slope)), []
-        for stop, axis in enumerate(axes):
-            own = layers[stop * each : (stop + 1) * each]
-            weights, biases = [weight.contiguous() for weight in own[::2]], own[1::2]
-            kept = moved[[k for k in range(3) if k != axis]].astype(np.float32)
-            encoded, slopes = torch.empty(weights[0].shape[1], len(frames)), np.empty((len(frames), 3))
-            _encode(kept, np.sin(math.pi * kept), np.cos(math.pi * kept), encoded.numpy())
-            inputs = [encoded.T]
-            for weight, bias in zip(weights[:-1], biases, strict=False):
-                inputs.append(product(inputs[-1], weight))
-                _activate(inputs[-1].numpy(), np.atleast_2d(bias.detach().numpy()), *ctx.activation)
-            _move(moved[axis], product(inputs[-1], weights[-1], biases[-1]).numpy(), inverse, limits, slopes)
-            ctx.stops.append((axis, weights, biases, inputs, slopes))
+        arrays = Weights(*(tensor.detach().contiguous().numpy() for tensor in weights))
+        moved, saved = points.numpy().copy(), np.empty((len(route.stops), len(points), SAVED), np.float32)
+        in_parts(_forward, len(points), arrays, route, moved, saved)
+        ctx.given = arrays, route, saved
         return torch.from_numpy(moved)
 
     @staticmethod
-    def backward(ctx: Any, *grads: Tensor) -> tuple[Tensor | None, ...]:
-        """Gradients of the points and of the layers."""
-        of_points, found = grads[0].numpy().copy(), []
-        while ctx.stops:
-            axis, weights, biases, inputs, slopes = ctx.stops.pop()
-            grad = torch.from_numpy((slopes.T[:2] * of_points[axis]).astype(np.float32, "C")).T
-            of_points[axis] *= slopes[:, 2]
-            found.append(grad.sum(0))
-            for k in reversed(range(len(weights))):
-                found.append(weight_gradient(grad, inputs[k]))
-                grad = product(grad, weights[k].T)
-                if k:
-                    found.append(torch.zeros_like(biases[k - 1]))
-                    _activate_back(grad.numpy(), inputs[k].numpy(), np.atleast_2d(found[-1].numpy()), *ctx.activation)
-            _encode_back(grad.numpy(), inputs[0].numpy().T, axis, of_points)
-        return torch.from_numpy(of_points), None, None, *reversed(found)
+    @once_differentiable
+    def backward(ctx: Any, grad: Tensor) -> tuple[Tensor | None, ...]:
+        """Gradients of the points and of the weights. They need no more than single precision."""
+        weights, route, saved = ctx.given
+        of_points = grad.numpy().astype(np.float32, "C")
+        into = Weights(*(np.zeros((part_count(len(grad)), *array.shape), np.float32) for array in weights))
+        transposed = _transposed(weights.first), _transposed(weights.middle)
+        in_parts(_backward, len(grad), weights, transposed, route, saved, of_points, into)
+        return torch.from_numpy(of_points).to(grad.dtype), None, *(torch.from_numpy(of.sum(0)) for of in into)

@@ -250,7 +250,7 @@ def optimize(size: Size, preset: ModelPreset) -> Cost:
     if preset.long_tracks:
         (steps, batch), tracks = preset.work(size.frames), _long_tracks_bytes(size, preset)
         size = _fitted(size, preset)
-        more = batch / preset.model.batch * (0.6 if preset.model.has_rays else 1)  # few of its steps trace rays
+        more = batch / preset.model.batch * (0.3 if preset.model.has_rays else 1)  # few of its steps trace rays
         seconds = min(steps * more * (0.004 + step.seconds), chosen.max_seconds or math.inf)
         memory = TORCH_MB + 200 + step.megabytes + 4 * tracks / 1e6 + 5 * size.frames * size.megapixels
         disk = preset.model.disk(size) + tracks + 300 * steps / chosen.log_every

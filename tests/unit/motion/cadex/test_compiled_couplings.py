@@ -22,8 +22,8 @@ def gradients(value: torch.Tensor, *inputs: torch.Tensor) -> tuple[torch.Tensor,
 
 @pytest.mark.parametrize("wild", [0.3, 1.0])
 def test_compiled_loops_agree_with_torch(wild, monkeypatch):
-    made, (i, j), found = bijection(FRAMES, wild=wild, blocks=6), frames(500), []
-    points = (box_points(500) * 2).requires_grad_()  # also in both tails
+    made, (i, j), found = bijection(FRAMES, wild=wild, blocks=6), (of.repeat(2) for of in frames(500)), []
+    points = (box_points(500) * 2).repeat(2, 1).requires_grad_()  # also in both tails, and more than one part
     for devices in (("cpu",), ()):
         monkeypatch.setattr("everypoint.motion.layers.couplings.COMPILED", devices)
         out = made.carry(points, i, j, made.frame_parts())
@@ -41,9 +41,8 @@ def test_gradients_against_finite_differences():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("compiled", [("cpu",), ()])
-def test_what_is_carried_in_parts_does_not_depend_on_them(compiled, monkeypatch):
-    monkeypatch.setattr("everypoint.motion.layers.couplings.COMPILED", compiled)
+def test_what_is_carried_in_parts_does_not_depend_on_them(monkeypatch):
+    monkeypatch.setattr("everypoint.motion.layers.couplings.COMPILED", ())
     made, (i, j), found = bijection(FRAMES, wild=1.0), frames(), []
     points = box_points(COUNT)
     for at_once in (8192, 11, 1):

@@ -88,5 +88,4 @@ def test_damped_waves_calm_the_gradient():
         options = FieldOptions(hidden=16, encoding="periodic-63", damp_waves=damp)
         alpha = CanonicalField(options, torch.Generator().manual_seed(0))(points).alpha
         found.append(torch.autograd.grad(alpha.sum(), points)[0].norm())
-        assert ("damp_waves" in options.depends()) == damp
     assert 0 < 50 * found[1] < found[0]

@@ -78,9 +78,9 @@ MODEL_KEYS = {
     "motion-model": "ef8e5785",
     "omnimotion": "49255f96",
     "omnimotion-depth": "ddb935fc",
-    "omnimotion-fast": "d289af1c",
+    "omnimotion-fast": "114acb2d",
     "omnimotion-lite": "affc6e36",
-    "omnimotion-raft": "e9f8fa6e",
+    "omnimotion-raft": "59ce1045",
 }
 
 

@@ -16,10 +16,11 @@ BACKGROUND = (-999, -999, 9999, 9999, -1.0, 0.5)  # left, top, width, height in 
 SQUARE = (14, 18, 26, 26, 4.0, 0.0)
 PLANES = {"plane_resolutions": (4, 16), "plane_channels": 8}
 NVP = {"nvp": {"blocks": 3, "hidden": 24, "code_features": 8}}
+FIELD = {"hidden": 24, "layers": 2, "samples": 8}
 KINDS = {  # a preset for every kind of model, and what makes it small
     "motion-model": {"model": {"side": 17, "sampler": {"batch": 512}}},
     "cadex-fast": {"model": PLANES | {"blocks": 3, "sampler": {"pairs": 4}}},
-    "omnimotion-fast": {"model": NVP | {"field": {"hidden": 24, "layers": 2, "samples": 8}, "sampler": {"pairs": 4}}},
+    "omnimotion-fast": {"model": NVP | {"field": FIELD, "sampler": {"pairs": 4, "points": 16}}},
     "omnimotion-depth": {"model": NVP | {"sampler": {"points": 64}}, "optimize": {"learning_rate": 3e-3}},
 }
 
