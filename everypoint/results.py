@@ -226,6 +226,7 @@ class Dense(stored_dense.Dense):
         steps: int16 [T, h, w, 2], displacements (x, y) of the centres of h x w cells that tile the frame.
         unit: px of the original frame per step.
         visible: bool [T, h, w].
+        confidence: float32 [T, h, w] in steps of 0.05, as that of tracks. None unless a motion model has made them.
         meta: how the tracks were made, as in :class:`everypoint.Tracks`.
     """
 

@@ -10,7 +10,7 @@ variants:
     preset: omnimotion
     model: {near: -0.5, far: 0.5, nvp: {affine: none}, sampler: {mining: error-maps}, losses: {ramp_steps: 100000}}
     optimize: {steps: 200000}
-  no-flow-loss: {preset: full, model: {losses: {flow: 0, flow_difference: 0}}, optimize: {on_collapse: warn}}
+  no-flow-loss: {preset: full, model: {losses: {flow: 0, flow_difference: 0}}}
   no-photometric: {preset: full, model: {losses: {colour: 0}}}
   uniform-sampling: {preset: full, model: {sampler: {hard_share: 0}}}
   samples-8: {preset: full, model: {field: {samples: 8}}}

@@ -58,11 +58,6 @@ class OptimizeOptions(Options):
     early_stop: PositiveInt | None = Field(
         None, description="Stop after this many rows of the log without a lower held-out error; null: never."
     )
-    on_collapse: Literal["restore", "warn"] = Field(
-        "restore",
-        description="If the held-out error has collapsed at the end. restore: save the last good state as the model; "
-        "warn: save the final state. Both report the collapse.",
-    )
     log_every: PositiveInt = Field(50, description="Steps between rows of train.jsonl.")
     score_every: Runtime[PositiveInt | None] = Field(
         None,

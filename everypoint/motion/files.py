@@ -7,12 +7,14 @@ import json
 import logging
 import os
 import zipfile
+from pathlib import Path
 from typing import Any, BinaryIO
 
 import torch
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.long_tracks import LongTracks, checked
+from everypoint.base.artifacts.runs.fit_log import fit_warnings_in
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.base.artifacts.weights import first_sentence
 from everypoint.base.artifacts.window_models import copy_windows, has_windows
@@ -37,19 +39,21 @@ def save_model(path: str | os.PathLike[str], model: VideoModel | WindowedModel) 
     """Write a model with everything needed to rebuild it, but without pictures of its video, since files are shared."""
     if isinstance(model, WindowedModel):
         inference = None if model.inference == model.window(0).inference else model.inference
-        copy_windows(model.path, path, inference, _window_without_luma)
+        copy_windows(model.path, path, {"inference": inference, "warnings": model.warnings}, _window_without_luma)
         return
     content: dict[str, Any] = {
         "schema_version": SCHEMA_VERSION,
         "frames": model.frames,
         "frame_size": list(model.frame_size),
         "options": model.options.depends(),
-        "state": _on_host(model.state_dict()),
+        "state": _on_host(model.state_without_pictures()),
     }
     if model.video is not None:
         content |= {"video": model.video.as_key | {"source": "", "warnings": []}, "preset": model.preset}
     if model.inference is not None:
         content["inference"] = json.dumps(model.inference, sort_keys=True)
+    if model.warnings:
+        content["warnings"] = model.warnings
     if model.plugin_code:
         content["plugin_code"] = model.plugin_code
     if plugins_in(model.options):
@@ -97,6 +101,19 @@ def check_reloading(model: VideoModel) -> None:
 
 
 def load_model(path: str | os.PathLike[str], device: torch.device | str = "cpu") -> Any:
+    """Read a model as :func:`read_model` does, and log the warnings of its fit.
+
+    Older files do not contain these, so the training's log beside a ``model.pt`` tells them.
+    """
+    model = read_model(path, device)
+    if not model.warnings and Path(path).name == "model.pt":
+        model.warnings = fit_warnings_in(Path(path).with_name("train.jsonl"))
+    for sentence in model.warnings or ():
+        logger.warning("%s", sentence)
+    return model
+
+
+def read_model(path: str | os.PathLike[str], device: torch.device | str = "cpu") -> Any:
     """Read a model; raises :class:`ArtifactError` if the file is missing, damaged, or not a model."""
     functions = passed_functions()
 
@@ -120,7 +137,7 @@ def _load(file: str | os.PathLike[str] | BinaryIO, path: str | os.PathLike[str],
         if content["schema_version"] != SCHEMA_VERSION:
             raise ValueError(f"its schema version is {content['schema_version']}, not {SCHEMA_VERSION}")
         model = _rebuilt(content, path)
-        model.loss_state = content.get("loss_state")
+        model.loss_state, model.warnings = content.get("loss_state"), content.get("warnings")
         if "video" in content:
             model.video, model.preset = VideoMeta(**content["video"]), str(content["preset"])
         if "inference" in content:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib
+import logging
 import zlib
 from collections.abc import Mapping
 from pathlib import Path
@@ -16,7 +17,9 @@ from everypoint.base.artifacts.checkpoint import Checkpoints
 from everypoint.base.artifacts.folder import fingerprint_of, sha256_of
 from everypoint.base.artifacts.long_tracks import LongTracks, load_long_tracks
 from everypoint.base.artifacts.matches import Matches, load_matches
+from everypoint.base.artifacts.runs.fit_log import fit_warnings
 from everypoint.base.artifacts.video import VideoMeta, load_frames, load_meta
+from everypoint.base.host.threads import torch_on_one_thread
 from everypoint.base.numerics.reproducible import products_in
 from everypoint.config.extensions.used import installed_code
 from everypoint.config.inference import inference_options
@@ -25,7 +28,7 @@ from everypoint.config.trackers import ModelPreset
 from everypoint.correspondences.features.stored import load_features
 from everypoint.data.video.views import enlarged
 from everypoint.errors import ArtifactError, InputError
-from everypoint.motion.files import check_reloading, load_model, save_model
+from everypoint.motion.files import check_reloading, read_model, save_model
 from everypoint.motion.inputs.depth.prior import load_depth
 from everypoint.motion.inputs.long_tracks.layers import with_objects
 from everypoint.motion.model import covers
@@ -40,6 +43,8 @@ from everypoint.motion.windows import WindowedModel
 CADEX_MAX_DEPTH = 10.0  # OmniTrackFast loads ZoeDepth K with this default range, in place of its 80 m
 LEAST_MATCHES = 64
 CHECKPOINTS = "0.1.0"  # the release that last changed what a checkpoint holds; others continue each other's fits
+
+logger = logging.getLogger(__name__)
 
 
 class PluginInputs(NamedTuple):
@@ -72,7 +77,7 @@ def optimize(
     The snapshots of ``optimize.score_every`` are scored against ``annotations``. A checkpoint is resumed only with the
     same ``key`` of the result, and the same ``plugin_inputs``.
 
-    Raises :class:`InputError` if the video has too few matches, :class:`TrainingError` if the loss diverges.
+    Raises :class:`InputError` if the video has too few matches, :class:`TrainingError` if it diverges at any rate.
     """
     meta = load_meta(frames_folder)
     data = _tracks(data_path, meta) if preset.long_tracks else _matches(data_path, meta.name)
@@ -104,7 +109,8 @@ def optimize(
         prior = prior[0] * np.float32(prior_scale), prior[1]
     images = enlarged(frames, data.size)
     checkpoints = Checkpoints(out_folder / "checkpoints", fingerprint)
-    with products_in(preset.optimize.matmul, device):
+    # torch adds up gradients in an order that depends on its threads; the compiled loops use the shared pool instead
+    with products_in(preset.optimize.matmul, device), torch_on_one_thread():
         trainer = prepare(data, preset, device, seed, images, prior)
         if preset.optimize.losses_and_rule:
             trainer.plugins.video = TrainingVideo(inputs.name, meta, _maps(inputs, meta, frames, prior), device)
@@ -115,8 +121,12 @@ def optimize(
             _start_from(start, trainer, meta)
         every = preset.optimize.score_every
         snapshots = Snapshots(out_folder, every, annotations) if every else None
-        Fitting(trainer, checkpoints, Pictures(images, preset.optimize.pictures), snapshots).train()
+        fitting = Fitting(trainer, checkpoints, Pictures(images, preset.optimize.pictures), snapshots)
+        fitting.train()
     trainer.write_depth_maps()
+    trainer.model.warnings = fit_warnings(fitting.rows)
+    for sentence in trainer.model.warnings:  # whoever loads the model gets them as warnings
+        logger.info("%s", sentence)
     trainer.model.inference = inference_options(preset)
     trainer.model.loss_state = trainer.plugins.parameters.values()
     save_model(out_folder / "model.pt", trainer.model)
@@ -147,7 +157,7 @@ def _maps(inputs: PluginInputs, meta: VideoMeta, frames: np.ndarray, prior: Prio
 
 def _start_from(path: Path, trainer: Trainer, video: VideoMeta) -> None:
     """Load a finished model into a trainer. If ``video`` is a temporal window, it gets that window's model."""
-    finished = load_model(path, trainer.device)
+    finished = read_model(path, trainer.device)
     if isinstance(finished, WindowedModel):
         first = (video.start - finished.video.start) // video.stride
         own = range(first, first + video.frames)

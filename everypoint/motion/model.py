@@ -65,6 +65,7 @@ class VideoModel(nn.Module):
     plugin_code: dict[str, str] | None = None  # digests of the plug-ins in its options, when it was fitted
     plugin_seed = 0  # from which these drew their random numbers when it was built
     loss_state: dict[str, dict[str, Tensor]] | None = None  # the parameters of the plug-in losses that trained it
+    warnings: list[str] | None = None  # the signs that its fit has failed; unknown in older files
     point_bytes: int  # of one hidden layer for one point, which determines how many a read-out handles at once
 
     def __init__(self, frames: int, frame_size: tuple[int, int], options: Any) -> None:
@@ -101,6 +102,10 @@ class VideoModel(nn.Module):
         if self.lacks_luma and self.long_tracks is not None:
             luma = np.stack([half_size_luma(image) for image in enlarged(frames, self.long_tracks.size)])
             self.long_tracks, self.lacks_luma = replace(self.long_tracks, luma=luma), False
+
+    def state_without_pictures(self) -> dict[str, Tensor]:
+        """The state for a file. It gives the same tracks and depths, but renders no frame."""
+        return self.state_dict()
 
     def frame_parameters(self) -> Any:
         """The bijection's values that depend only on the frame. Compute them once per step or inference."""

@@ -36,6 +36,7 @@ class WindowedModel:
         self.video, self.features, self.windows = self._index.video, self._index.features, Windows(self._index.windows)
         self.frames, self.frame_size = self.video.frames, self.video.size
         self.window = functools.lru_cache(LOADED)(self._window)
+        self.warnings = self._index.warnings
         self._frames: np.ndarray | None = None
 
     @functools.cached_property

@@ -190,7 +190,7 @@ def test_what_cannot_be_fitted_gets_one_sentence(tmp_path):
     for check, cause in ((True, "are never visible"), (False, "has no long track")):
         with pytest.raises(InputError, match=cause):
             fit(options={"flow": None, "sparse": {"tracks": {"file": str(tmp_path / "none.npz"), "check": check}}})
-    with pytest.raises(TrainingError, match="diverged"):
+    with pytest.raises(TrainingError, match="diverges"):
         fit(FRAMES[:3], options={"optimize": {"learning_rate": 1e38}})
     with pytest.raises(ConfigError, match="quick has no model"):
         everypoint.fit(FRAMES, "quick")

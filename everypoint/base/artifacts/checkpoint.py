@@ -29,12 +29,13 @@ class Checkpoints:
         self._useless: list[Path] = []  # checkpoints that are damaged or of other runs; the next save removes them
 
     def save(self, step: int, state: dict[str, Any]) -> Path:
-        """Write the state after ``step`` steps, then remove all but the newest two usable checkpoints."""
+        """Write the state after ``step`` steps, and keep only the checkpoint before it. Later ones are abandoned."""
         path = self.folder / f"checkpoint-{step:08d}.pt"
         atomic.write_with(path, lambda file: torch.save({"step": step, **state}, file))
         note = path.with_suffix(".json")
         atomic.write_json(note, {"fingerprint": self.fingerprint, "sha256": sha256_of(path), "step": step})
         old = [other for other in self._useless if other != note]
+        old += [other for other in self._newest_first() if other.name > note.name]
         for other in old + [other for other in self._newest_first() if other not in old][KEEP:]:
             other.with_suffix(".pt").unlink(missing_ok=True)
             other.unlink(missing_ok=True)

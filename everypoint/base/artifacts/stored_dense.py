@@ -23,6 +23,7 @@ from everypoint.errors import ArtifactError
 
 MOST_STEPS = 32767
 FINEST = 1 / 32  # px per step: tracks are not that exact, and finer steps would only store noise
+CONFIDENCE_LEVELS = 20  # above 0; few levels compress well
 APART = 1.0  # px between the nearest motion and the mean around a pixel, from which they are different surfaces
 
 
@@ -36,6 +37,7 @@ class Dense:
     unit: float
     visible: np.ndarray = field(repr=False)
     meta: dict[str, Any] = field(default_factory=dict)
+    confidence: np.ndarray | None = field(default=None, repr=False)
 
     @classmethod
     def of(
@@ -51,6 +53,10 @@ class Dense:
         """The same tracks with this description, and occluded beyond its cuts."""
         in_shot = in_shots_of(np.array([[self.frame]]), meta.get("cuts", []), len(self))
         return replace(self, visible=self.visible & in_shot[..., None], meta=meta)
+
+    def with_confidence(self, confidence: np.ndarray) -> Self:
+        """The same tracks with a confidence [T, h, w] from 0 to 1, rounded as in their file."""
+        return replace(self, confidence=_of_levels(_levels(confidence)))
 
     def __len__(self) -> int:
         """The number of frames."""
@@ -90,9 +96,18 @@ class Dense:
         return (points + moved).astype(np.float32), self.visible[frames, row, column]
 
 
+def _levels(confidence: np.ndarray) -> np.ndarray:
+    return np.round(confidence * np.float32(CONFIDENCE_LEVELS)).astype(np.uint8)
+
+
+def _of_levels(levels: np.ndarray) -> np.ndarray:
+    return levels / np.float32(CONFIDENCE_LEVELS)
+
+
 def save_dense(path: str | os.PathLike[str], dense: Dense) -> None:
     """Write dense tracks as one npz, about half a byte per pixel and frame. Equal tracks give equal bytes."""
     changes = np.diff(dense.steps, axis=0, prepend=np.int16(0))  # small numbers: half the size; they wrap around
+    rated = {} if dense.confidence is None else {"confidence": _levels(dense.confidence)}
     atomic.save_npz(
         path,
         compressed=True,
@@ -102,6 +117,7 @@ def save_dense(path: str | os.PathLike[str], dense: Dense) -> None:
         frame=np.int64(dense.frame),
         frame_size=np.array(dense.size, np.int64),
         meta=np.array(json.dumps(dense.meta, sort_keys=True)),
+        **rated,
     )
 
 
@@ -113,6 +129,7 @@ def load_dense(path: str | os.PathLike[str]) -> Dense:
         visible = np.unpackbits(data["visible"], count=steps[..., 0].size).reshape(steps.shape[:3]).astype(bool)
         height, width = (int(side) for side in data["frame_size"])
         meta = json.loads(str(data["meta"]))
-        return Dense(int(data["frame"]), (height, width), steps, float(data["unit"]), visible, meta)
+        confidence = _of_levels(data["confidence"]).reshape(visible.shape) if "confidence" in data else None
+        return Dense(int(data["frame"]), (height, width), steps, float(data["unit"]), visible, meta, confidence)
     except (KeyError, ValueError, IndexError, TypeError) as error:
         raise ArtifactError(f"{path} contains no dense tracks", str(error), "track the video again") from error

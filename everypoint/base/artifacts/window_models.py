@@ -28,6 +28,7 @@ class Index(NamedTuple):
     windows: list[range]
     checksums: list[int]  # of their files
     inference: dict[str, Any] | None = None  # the options by which it tracks, if they are not those of its windows
+    warnings: list[str] | None = None  # the signs that the fit of a window has failed
 
 
 def name_of(window: range) -> str:
@@ -39,10 +40,13 @@ def name_of(window: range) -> str:
     return f"{window.start:06d}-{window.stop:06d}.pt"
 
 
-def save_windows(path: Path, models: Sequence[Path], video: VideoMeta, features: dict[str, Any] | None) -> None:
+def save_windows(
+    path: Path, models: Sequence[Path], video: VideoMeta, features: dict[str, Any] | None, warnings: Sequence[str] = ()
+) -> None:
     """Write an archive of model files, which are named by :func:`name_of`. Equal files give equal bytes."""
     described = video.as_key | {"source": "", "warnings": []}
     index = {"schema_version": SCHEMA_VERSION, "video": described, "features": features}
+    index |= {"warnings": list(warnings)} if warnings else {}
 
     def write(file: BinaryIO) -> None:
         with zipfile.ZipFile(file, "w") as archive:
@@ -55,15 +59,14 @@ def save_windows(path: Path, models: Sequence[Path], video: VideoMeta, features:
 
 
 def copy_windows(
-    source: Path, path: str | os.PathLike[str], inference: dict[str, Any] | None, convert: Callable[[bytes], bytes]
+    source: Path, path: str | os.PathLike[str], entries: dict[str, Any], convert: Callable[[bytes], bytes]
 ) -> None:
-    """Copy an archive, with these options of inference in its index, and with each window's file converted."""
+    """Copy an archive, with these ``entries`` in its index, unless empty, and with each window's file converted."""
 
     def write(file: BinaryIO) -> None:
         with zipfile.ZipFile(source) as old, zipfile.ZipFile(file, "w") as new:
-            index = json.loads(old.read(INDEX))
-            index.pop("inference", None)
-            index |= {"inference": inference} if inference else {}
+            index = {name: value for name, value in json.loads(old.read(INDEX)).items() if name not in entries}
+            index |= {name: value for name, value in entries.items() if value}
             new.writestr(zipfile.ZipInfo(INDEX), json.dumps(index, sort_keys=True))
             for name in (name for name in old.namelist() if name != INDEX):
                 with new.open(zipfile.ZipInfo(name), "w", force_zip64=True) as to:
@@ -99,7 +102,8 @@ def load_index(path: str | os.PathLike[str]) -> Index:
         joined = all(0 <= of.start <= stop < of.stop for of, stop in zip(windows, stops, strict=False))
         if not windows or not joined or stops[-1] != video.frames:
             raise ValueError("its windows do not cover the video")
-        return Index(video, index["features"], windows, [file.CRC for file in files], index.get("inference"))
+        checksums = [file.CRC for file in files]
+        return Index(video, index["features"], windows, checksums, index.get("inference"), index.get("warnings"))
     except (OSError, KeyError, TypeError, ValueError, zipfile.BadZipFile) as error:
         raise ArtifactError(f"{path} is not a motion model", str(error), "delete it and run again") from error
 

@@ -30,6 +30,7 @@ class Loop:
         self.folder = checkpoints.folder.parent
         self.rows: list[dict[str, Any]] = []
         self.opened = contextlib.ExitStack()  # closed when the run ends, in whatever way
+        self._stops: list[int] = []  # signals
 
     def start(self, done: int, state: dict[str, Any]) -> None:
         """Get ready after ``done`` steps; ``state`` has what :meth:`state` gave then, or is empty."""
@@ -48,10 +49,15 @@ class Loop:
 
     def train(self) -> None:
         """Run all steps that are left. A signal to stop ends in a checkpoint and ``SystemExit(EXIT_TRY_AGAIN)``."""
-        stops: list[int] = []
-        with system.handling(system.SAVES, lambda number, _: stops.append(number)), self.opened:
+        with system.handling(system.SAVES, lambda number, _: self._stops.append(number)):
+            self.resume()
+
+    def resume(self) -> None:
+        """Run the steps that follow the newest checkpoint."""
+        with self.opened:
             state, steps = self.checkpoints.load() or {}, self.options.steps
-            if done := state.get("step", 0):
+            done = state.get("step", 0)
+            if state:
                 self.trainer.load_state(state)
                 self.rows = state["rows"]
                 logger.info("resumed after step %d of %d", done, steps)
@@ -59,7 +65,7 @@ class Loop:
             saved = time.monotonic()
             self.opened.callback(self._write_rows)
             while done < steps and self.step(done := done + 1):
-                asked = self.anywhere(bool(stops))
+                asked = self.anywhere(bool(self._stops))
                 if asked or self.anywhere(time.monotonic() - saved > self.options.checkpoint_seconds):
                     self._save(done)
                     saved = time.monotonic()

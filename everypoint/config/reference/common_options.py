@@ -84,7 +84,6 @@ IN_GUIDES = [
     "optimize.loss_learning_rate",
     "optimize.match_weights",
     "optimize.matmul",
-    "optimize.on_collapse",
     "optimize.pictures",
     "optimize.plugin_options",
     "optimize.steps",

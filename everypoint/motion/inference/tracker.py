@@ -20,6 +20,7 @@ from everypoint.motion.inference.entries import search_in
 from everypoint.motion.inference.excerpt import Excerpt
 from everypoint.motion.inference.fusion import RefinedModelTracker
 from everypoint.motion.inference.legacy import Refinement
+from everypoint.motion.inference.missed import MissedMotion
 from everypoint.motion.inference.readout import model_tracks
 from everypoint.motion.inference.selection import ModelSelection
 from everypoint.motion.inference.visibility import VisibilityVote
@@ -88,7 +89,7 @@ class OneModel:
         if tracks is not None and model.calibrated:
             tracks = with_objects(tracks, inputs.labels(range(model.frames))) if inputs.labels else tracks
             self._calibrated = alone = ConfidenceEstimator(model, tracks, median)
-            self._median = alone.median
+            self._median, self._missed = alone.median, MissedMotion(model, tracks)
             if preset.refine or not inputs.model_alone:
                 keys = stored_key_frames(tracks) if preset.refine and preset.semantic else None
                 selection = ModelSelection(tracks, replace(inputs, cuts=tuple(alone.cuts), key_frames=keys), own_frames)
@@ -99,7 +100,7 @@ class OneModel:
     def __call__(self, queries: np.ndarray) -> TrackArrays | TracksWithError:
         with products_in(self._preset.optimize.matmul, next(self._model.parameters()).device):
             if self._calibrated and len(queries):
-                return self._calibrated.track(queries)
+                return self._missed.discounted(queries, self._calibrated.track(queries))
             proposed = model_tracks(self._model, queries)
         return self._refine.track(queries, proposed) if self._refine else proposed
 

@@ -6,6 +6,7 @@ Source: Wang et al., Tracking Everything Everywhere All at Once, ICCV 2023, sect
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import Any, NamedTuple
 
 import torch
@@ -83,8 +84,8 @@ class BoxModel(VideoModel):
         return self.bijection.canonical(self.along_rays(xy, depth[:, None], frame), frame, parts)[:, 0]
 
     def carry(self, xy: Tensor, depth: Tensor, i: Tensor, j: Tensor, parts: FrameParts) -> Transported:
-        canonical = self.bijection.canonical(self.along_rays(xy, depth[:, None], i), i, parts)
-        return self.project(self.bijection.local(canonical, j, parts)[:, 0].to(xy.dtype), j)
+        local = self.bijection.carry(self.along_rays(xy, depth[:, None], i), i, j, parts)
+        return self.project(local[:, 0].to(xy.dtype), j)
 
 
 class RayModel(BoxModel):
@@ -213,6 +214,9 @@ class OmniMotionModel(RayModel):
         self.field.opacity = OpacityGrid()
         self._add_guide()
 
+    def state_without_pictures(self) -> dict[str, Tensor]:
+        return self.state_dict() | {f"field.net.{name}": values for name, values in self.field.grey_net().items()}
+
     def _add_guide(self) -> None:
         height, width = (max(2, round(side / GUIDE_PX)) for side in self.frame_size)
         self.maps = DepthGrid(self.frames, (height, width), self.frame_size).requires_grad_(False)
@@ -274,13 +278,21 @@ class CanonicalField(nn.Module):
         if options.plugin_encoding:
             self.encode = PluginEncoding(options.plugin_encoding, 3, generator)
         width = self.encode.width(3) if encoded else 3
-        self.net = GaborNet(width, options.hidden, options.layers, 4, GABOR_ALPHA, generator, encoded=encoded)
+        self._new_net = partial(GaborNet, width, options.hidden, options.layers, 4, GABOR_ALPHA, encoded=encoded)
+        self.net = self._new_net(generator)
         self.opacity: OpacityGrid | None = None  # replaces the network's in a model that learns from long tracks
 
     def forward(self, points: Tensor) -> Sampled:
         """Colour and opacity at canonical points [..., 3]."""
         raw = by_rays(self._network, contract(points).reshape(-1, 1, 3)).reshape(*points.shape[:-1], 4)
         return Sampled(raw[..., :3].sigmoid(), alpha_of(raw[..., 3]) if self.opacity is None else self.opacity(points))
+
+    def grey_net(self) -> dict[str, Tensor]:
+        """Weights of the network that give the same opacities, but only grey. Beside a grid, they are untrained."""
+        net = self.net if self.opacity is None else self._new_net(torch.Generator().manual_seed(0))
+        state = {name: values.clone() for name, values in net.state_dict().items()}
+        state["last.weight"][:3], state["last.bias"][:3] = 0, 0
+        return state
 
     def _load_from_state_dict(self, state_dict: dict[str, Any], prefix: str, *args: Any) -> None:
         if self.opacity is None and f"{prefix}opacity.box" in state_dict:

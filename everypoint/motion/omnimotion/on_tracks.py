@@ -9,7 +9,6 @@ The bijection also learns slightly off the surface, because a field locates a su
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 import torch
@@ -160,11 +159,14 @@ class FieldTrackTrainer(TrackTrainer):
         """Predicted points [R, 2]: from the surface in the first phase, and from the model's rays later."""
         return Trainer.predicted(self, batch, parts) if self._phase else super().predicted(batch, parts)
 
-    def restore(self, learned: Mapping[str, Tensor], done: int) -> None:
-        """Restore a state. If it is from the first phase, also copy its surface into the rays' guide."""
-        super().restore(learned, done)
-        if done <= self._begins[1]:
-            self.write_surface(self.model.guide)
+    def state(self) -> dict[str, Any]:
+        """Also the phase, on which the model's guide depends if no step is left."""
+        return super().state() | {"field_phase": self._phase}
+
+    def load_state(self, state: dict[str, Any]) -> None:
+        """Restore a :meth:`state`."""
+        super().load_state(state)
+        self._phase = state.get("field_phase", 0)
 
     def write_depth_maps(self) -> None:
         """Copy the surface into the rays' guide, in the first phase only: later the field depends on that guide."""

@@ -5,19 +5,33 @@ import math
 import time
 from typing import Any
 
+from torch import Tensor
+
 from everypoint.base.artifacts.checkpoint import Checkpoints
-from everypoint.base.artifacts.runs.fit_log import Health, fit_warnings
+from everypoint.base.artifacts.runs.fit_log import EXTRA_LOSS, RETRIES, Health, held_out_error
 from everypoint.base.host.progress import Progress
 from everypoint.base.networks.training import Loop
+from everypoint.errors import TrainingError
 from everypoint.motion.training.pictures import Pictures
 from everypoint.motion.training.snapshots import Snapshots, remove_snapshots
 from everypoint.motion.training.trainer import Trainer
 
+MAX_RETRIES = 10  # each halves the learning rates
+NOISE_SHARE = 0.01  # of the longer side; an error that training may cause although the untrained model had none
+
 logger = logging.getLogger(__name__)
 
 
+class CollapseError(Exception):
+    """The present state is not finite, or its loss or its held-out error has risen steeply."""
+
+
 class Fitting(Loop):
-    """One run in the folder around ``checkpoints``."""
+    """One run in the folder around ``checkpoints``.
+
+    After a collapse, the last good state becomes the newest checkpoint, and the run resumes from it with half of the
+    learning rates. Good states are those of log rows, so the result does not depend on when checkpoints were due.
+    """
 
     rate_option = "optimize.learning_rate"
 
@@ -31,38 +45,62 @@ class Fitting(Loop):
         super().__init__(trainer, checkpoints)
         self._pictures, self._snapshots = pictures, snapshots
         self._pictured_step = 0
+        self._started = math.inf  # of the clock, which also counts the steps that a collapse has cost
         if names := trainer.plugins.in_step:
             self.rate_option += f", or check the values and gradients of the plug-in {' and '.join(names)}"
 
-    def train(self) -> None:
-        """Train, restore the last good state after a collapse, and warn of a failed fit."""
-        super().train()
-        if self._health.collapsed and self._good:
-            self.trainer.restore(self._good, self._health.good_step)
-            self.rows[-1]["restored"] = True
-            self._write_rows()
-        for sentence in fit_warnings(self.rows):
-            logger.warning("%s", sentence)
+    def resume(self) -> None:
+        """Run the steps that are left, and again after each collapse. Raises :class:`TrainingError` if that fails."""
+        while True:
+            try:
+                return super().resume()
+            except CollapseError as collapse:
+                self._prepare_retry(str(collapse))
+
+    def _prepare_retry(self, cause: str) -> None:
+        step = self._good["step"]
+        if self._retries >= MAX_RETRIES:
+            what = f"the training diverges after step {step}, even with 1/{2**self._retries} of the learning rates"
+            raise TrainingError(what, cause, f"lower {self.rate_option}")
+        logger.info("%s: returning to step %d with half of the learning rates", cause, step)
+        self.checkpoints.save(step, self._good | {RETRIES: self._retries + 1})
+
+    def require_finite(self, finite: bool, step: int) -> None:
+        """Count values that are not finite as a collapse."""
+        if not finite:
+            raise CollapseError("the loss or a weight is not finite")
 
     def start(self, done: int, state: dict[str, Any]) -> None:
         self._sums = {name: value.to(self.trainer.device) for name, value in state.get("sums", {}).items()}
         self._phase, self._phase_start = state.get("phase", ("", 1))
-        self._health = Health(self.rows)
-        self._good = state.get("good", {})
+        self._phase_loss = state.get("phase_loss", math.inf)  # of the phase's first step
+        self._retries, self._first_error = state.get(RETRIES, 0), state.get("first_error")
+        self.trainer.rate_factor = 0.5**self._retries
         if not done:
             remove_snapshots(self.folder)
-        if self.trainer.warm_started and not done:  # the loaded model is the first good state that can be restored
-            self.rows.append({"step": 0, "phase_start": 1, "seconds": 0.0, **self.trainer.held_out_errors()})
-            self._watch(self.rows[-1])
+        if not state:
+            errors = self.trainer.held_out_errors()
+            self._first_error = max(held_out_error(errors) or 0, NOISE_SHARE * max(self.trainer.model.frame_size))
+            self.rows = [{"step": 0, "phase_start": 1, "seconds": 0.0, **errors}] if self.trainer.warm_started else []
+        self._health = Health(self.rows, self._first_error)
+        self._good: dict[str, Any] = state.get("last_good") or self._copied_state(done)
         self._board = self.board("", done) if self.options.tensorboard else None
         self._progress = self.opened.enter_context(
             Progress(self.options.steps, "training", unit="steps", skipped=done, logger=logger)
         )
-        self._started = time.monotonic() - (self.rows[-1]["seconds"] if self.rows else 0.0)
+        self._started = min(self._started, time.monotonic() - (self.rows[-1]["seconds"] if self.rows else 0.0))
 
     def state(self) -> dict[str, Any]:
         self.require_finite(all(map(math.isfinite, self._sums.values())), self._progress.done)
-        return {"sums": self._sums, "phase": (self._phase, self._phase_start), "good": self._good}
+        return self._own_state() | {"last_good": self._good}
+
+    def _own_state(self) -> dict[str, Any]:
+        baselines = {"phase_loss": self._phase_loss, "first_error": self._first_error}
+        return {"sums": self._sums, "phase": (self._phase, self._phase_start), RETRIES: self._retries} | baselines
+
+    def _copied_state(self, step: int) -> dict[str, Any]:
+        """The content of a checkpoint after ``step`` steps, in the host's memory."""
+        return _copied(self.trainer.state() | self._own_state()) | {"step": step, "rows": list(self.rows)}
 
     def step(self, step: int) -> bool:
         if self.rows and (self._is_up(self.rows[-1]["seconds"]) or self._is_stuck()):  # rows survive a resume
@@ -71,7 +109,8 @@ class Fitting(Loop):
         terms, phase = self.trainer.step(step - 1), repr(self.trainer.last_phase)
         if self._phase not in ("", phase):  # the loss is another one now, and a row does not average two
             self._sums, self._phase_start = {}, step
-        self._phase = phase
+        if self._phase != phase:
+            self._phase, self._phase_loss = phase, _own_loss(terms)
         for name, value in terms.items():  # added on the device, without waiting for it
             self._sums[name] = self._sums.get(name, 0) + value
         seconds = time.monotonic() - self._started
@@ -96,14 +135,14 @@ class Fitting(Loop):
         errors = [row["error"] for row in self.rows if not math.isnan(row.get("error", math.nan))]  # NaN: not measured
         return len(errors) > patience and min(errors[-patience:]) >= min(errors[:-patience])
 
-    def _watch(self, row: dict[str, Any]) -> None:
-        """Keep a copy of a good state, and log a collapse when it happens."""
-        known = self._health.sentence
+    def _judge(self, row: dict[str, Any]) -> None:
+        """Raise :class:`CollapseError` if a new row shows a collapse. That of a few frames shows only in the loss."""
+        first, loss = float(self._phase_loss), _own_loss(row)
+        if loss > self.trainer.max_loss_rise * max(first, 1):
+            raise CollapseError(f"the loss rose from {first:.1f} to {loss:.1f}")
         self._health.add(row)
-        if self._health.sentence != known:
-            logger.info("%s", self._health.sentence)
-        if self._health.good_step == row["step"] and self.options.on_collapse == "restore":
-            self._good = {name: values.clone() for name, values in self.trainer.learned().items()}
+        if self._health.collapsed and self.trainer.lowers_error:
+            raise CollapseError(self._health.rise)
 
     def _snapshot(self, step: int) -> dict[str, float]:
         """The values of a snapshot if one is due, or after ``optimize.steps``. Its time is no training time."""
@@ -119,14 +158,16 @@ class Fitting(Loop):
         """Append a log row with the mean losses and the held-out errors. Here the host waits for the device."""
         count, trainer = min((step - 1) % self.options.log_every, step - self._phase_start) + 1, self.trainer
         row, self._sums = {name: float(value) / count for name, value in self._sums.items()}, {}
-        self.require_finite(math.isfinite(row["loss"]), step)
+        self.require_finite(math.isfinite(row["loss"]) and trainer.is_finite(), step)
         row |= {"seconds": round(seconds, 3), "learning_rate": trainer.rates[0]} | trainer.held_out_errors()
-        row |= self._snapshot(step)
+        self._judge({"step": step, **row})
+        row |= self._snapshot(step) | ({RETRIES: self._retries} if self._retries else {})
         self.rows.append({"step": step, "phase_start": self._phase_start, **row})
         apart = "; moving points {error_moving:.2f}, still ones {error_still:.2f}" if "motion" in row else ""
         score = "; AJ {average_jaccard:.1%}" if "average_jaccard" in row else ""
         logger.info("step %d: median error %.2f px%s", step, row["error"], (apart + score).format(**row))
-        self._watch(self.rows[-1])
+        if self._health.good_step == step or held_out_error(row) is None or not trainer.lowers_error:
+            self._good = self._copied_state(step)
         self._show_scalars(step, row)
 
     def _snapshot_row(self, step: int, seconds: float) -> None:
@@ -151,3 +192,15 @@ class Fitting(Loop):
             for name, picture in self._pictures.make(self.trainer.model).items():
                 self._board.add_image(name, picture, step, dataformats="HWC")
             self._started += time.monotonic() - started
+
+
+def _own_loss(terms: dict[str, Any]) -> Any:
+    """The loss without the terms of plug-ins, whose weights may grow with the steps."""
+    return terms["loss"] - sum(value for name, value in terms.items() if name.startswith(EXTRA_LOSS))
+
+
+def _copied(state: Any) -> Any:
+    """Nested dictionaries with copies of their tensors on the host."""
+    if isinstance(state, dict):
+        return {name: _copied(value) for name, value in state.items()}
+    return state.to("cpu", copy=True) if isinstance(state, Tensor) else state

@@ -5,10 +5,9 @@ from __future__ import annotations
 import numpy as np
 from torch import Tensor
 
+from everypoint.motion.inference.missed import own_motion
 from everypoint.motion.training.batches import Batch
 
-NOISE = 2.0  # px by which a still match may differ from the camera's motion
-DRIFT = 1e-3  # and this share of the frame's longer side per frame of its gap
 LEAST_MATCHES, LEAST_SHARE = 20, 0.02  # fewer moving matches are probably wrong ones
 
 
@@ -24,9 +23,8 @@ def errors_by_motion(batch: Batch, error: Tensor, camera: np.ndarray, size: tupl
         size: (H, W).
     """
     i, j, xy_i, xy_j, errors = (of.cpu().numpy() for of in (batch.i, batch.j, batch.xy_i, batch.xy_j, error))
-    maps = (np.linalg.inv(camera)[j] @ camera[i])[:, :2]
-    motion = np.linalg.norm(np.einsum("rab,rb->ra", maps[..., :2], xy_i) + maps[..., 2] - xy_j, axis=1)
-    moving = motion > NOISE + DRIFT * max(size) * np.abs(i - j)
+    motion = own_motion(camera, size, i, j, xy_i, xy_j)
+    moving = motion > 0
     if min(moving.sum(), (~moving).sum()) < max(LEAST_MATCHES, LEAST_SHARE * len(moving)):
         return {}
     parts = {"error_moving": errors[moving], "error_still": errors[~moving], "motion": motion[moving]}

@@ -75,6 +75,7 @@ class TrackTrainer(Trainer):
     """
 
     model: VideoModel
+    max_loss_rise = 10.0
 
     def __init__(
         self,
@@ -152,11 +153,6 @@ class TrackTrainer(Trainer):
         depth = self.model.guide or self.model.depth
         self.surface.set_maps((depth.map.detach().view(-1, *depth.size) - self.middle) / self.unit)
         self.sampler.first_gap = self.model.frames
-
-    def learned(self) -> dict[str, Tensor]:
-        """The trained tensors, with the surface in place of the depth maps that are written from it."""
-        weights = {name: values for name, values in super().learned().items() if name != "depth.map"}
-        return weights | {"surface": self.surface.values}
 
     def tensors(self) -> Iterator[Tensor]:
         """All floats that the next step depends on."""

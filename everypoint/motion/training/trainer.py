@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
@@ -50,6 +51,8 @@ class Trainer:
     held_out_matches = 8192  # matches that measure the held-out error; up to twice as many
     at_once = 16_384  # matches per pass without gradients
     warm_started = False  # whether it has started from a finished model
+    max_loss_rise = math.inf  # factor between rows of the log; one match can raise a loss that is not robust at will
+    rate_factor = 1.0  # on all learning rates; it falls after a collapse
     fall = 20_000, 0.5  # published steps after which the learning rates fall, and by which factor
 
     def __init__(
@@ -76,6 +79,7 @@ class Trainer:
         """Run one optimiser step; returns detached scalars, still on the device: ``loss`` and its terms."""
         self.before(step)
         plan, given = self.plan(step), self.draw(step)
+        plan = plan._replace(rates=[rate * self.rate_factor for rate in plan.rates])
         self.rates, self.last_phase = plan.rates, plan.phase
         found = None
         with self.plugins.during(step):
@@ -186,6 +190,12 @@ class Trainer:
 
     # --------------------------------------------------------------------------------------------- held-out error
 
+    @property
+    def lowers_error(self) -> bool:
+        """Whether the last step's loss aimed at a low held-out error. Without the flow loss, that error may rise."""
+        terms = self.last_phase[0] if self.last_phase else ()
+        return not terms or "flow" in terms
+
     @torch.no_grad()
     def held_out_errors(self) -> dict[str, float]:
         """The median ``error`` in px of a fixed sample of held-out matches or NaN, and :func:`errors_by_motion`."""
@@ -213,18 +223,6 @@ class Trainer:
         self.model.load_state_dict(finished.state_dict())
         self.plugins.parameters.load_values(getattr(finished, "loss_state", None) or {})
         self.warm_started = True
-
-    def learned(self) -> dict[str, Tensor]:
-        """What :meth:`restore` needs to bring back the present model; the tensors themselves, not copies."""
-        losses = self.plugins.parameters.values()
-        of_losses = {f"loss {name}: {key}": values for name in losses for key, values in losses[name].items()}
-        return self.model.state_dict() | of_losses
-
-    def restore(self, learned: Mapping[str, Tensor], done: int) -> None:
-        """Bring back the model as it was after ``done`` steps, so that it can be saved."""
-        for name, values in self.learned().items():
-            values.copy_(learned[name])
-        self.model.load_state_dict(self.model.state_dict())  # updates the flags that modules derive from their buffers
 
     def tensors(self) -> Iterator[Tensor]:
         """All floats that the next step depends on."""

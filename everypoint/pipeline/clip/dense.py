@@ -29,7 +29,8 @@ def dense_tracks(tracker: ClipTracker, model: VideoModel | WindowedModel, frame:
     found = track(tracker.preset, queries, TrackInputs(tracker.frames, model=model, model_alone=True))
     places = tracker.to_original(found.tracks).reshape(-1, *cells, 2)
     made = describe(meta, tracker.name, tracker.preset, seed)
-    return Dense.of(frame, meta.original_size, places - places[frame], found.visible.reshape(-1, *cells), made)
+    dense = Dense.of(frame, meta.original_size, places - places[frame], found.visible.reshape(-1, *cells), made)
+    return dense.with_confidence(found.confidence.reshape(-1, *cells))
 
 
 def dense_depth(model: VideoModel | WindowedModel, meta: VideoMeta, frame: int) -> np.ndarray:

@@ -13,7 +13,8 @@ from everypoint.correspondences.features import taught
 from everypoint.geometry import inside_index
 from everypoint.motion.files import load_model, save_model
 from everypoint.motion.inference.confidence import ConfidenceEstimator
-from everypoint.motion.inference.readout import model_tracks
+from everypoint.motion.inference.missed import MissedMotion
+from everypoint.motion.inference.readout import depth_map, model_tracks
 from everypoint.motion.inference.selection import ModelSelection
 from everypoint.motion.inference.tracker import open_tracker
 from everypoint.trackers.base import TrackInputs
@@ -149,3 +150,26 @@ def test_the_frames_reveal_an_occluder_that_the_model_has_not_learned(model, mon
         hidden.extend(~voted.visible[is_covered])
     assert np.mean(shown) > 0.95
     assert np.mean(hidden) > 0.85
+
+
+@pytest.mark.slow
+def test_a_fit_that_follows_the_square_loses_no_confidence_and_a_still_one_does(model):
+    queries = np.float32([[0, 27, 31], [5, 47, 31], [6, 80, 8]])  # twice on the square, and on the background
+    assert MissedMotion(model, model.long_tracks).shares(queries).max() < 0.5
+    untrained = made.trainer("motion-model").model
+    expected = (np.arange(FRAMES)[:, None] != queries[:, 0]) & [True, True, False]
+    np.testing.assert_array_equal(MissedMotion(untrained, untrained.long_tracks).shares(queries) > 0.9, expected)
+    preset = load_preset("motion-model", {"all": {"refine": False}})
+    found = open_tracker(preset, TrackInputs(made.images(), model=untrained, model_alone=True), "cpu")(queries)
+    plain = ConfidenceEstimator(untrained, untrained.long_tracks).track(queries)
+    np.testing.assert_array_equal(found.confidence, plain.confidence / (1 + expected))
+
+
+@pytest.mark.slow
+def test_a_saved_omnimotion_has_the_same_tracks_but_no_colours(tmp_path):
+    fitted = made.trained("omnimotion-fast", 10)
+    save_model(tmp_path / "model.pt", fitted)
+    loaded = load_model(tmp_path / "model.pt")
+    np.testing.assert_array_equal(model_tracks(loaded, QUERIES).tracks, model_tracks(fitted, QUERIES).tracks)
+    contrasts = [np.ptp(depth_map(of, 0, (8, 8), colour=True)) for of in (fitted, loaded)]
+    assert contrasts[0] > 1 / 255 > 1e-6 > contrasts[1]

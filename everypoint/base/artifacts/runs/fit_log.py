@@ -18,17 +18,18 @@ COLLAPSE_PX = 2.0  # ... if the error has also risen by this much
 DECLINE_PX = 1.0  # a fit has declined if it ends in a state that is not good, and this much above its lowest error
 SNAPSHOTS = "snapshots"  # the folder beside train.jsonl with pictures of the pseudo-depth
 EXTRA_LOSS = "loss/"  # precedes the name of a plug-in's loss in a row
+RETRIES = "retries"  # in a row: how often the fit has returned to a good state and halved its learning rates
 SCORES = {"average_jaccard": "AJ", "average_pts_within_thresh": "δ avg", "occlusion_accuracy": "OA"}  # of a snapshot
 
 
 class Health:
-    """Follows the held-out error of one fit, row by row."""
+    """Follows the held-out error of one fit, row by row. ``first`` is that of the untrained model, if it is known."""
 
-    def __init__(self, rows: Sequence[Mapping[str, Any]] = ()) -> None:
+    def __init__(self, rows: Sequence[Mapping[str, Any]] = (), first: float | None = None) -> None:
         self.good_step = 0  # of the last good row
         self.collapsed = False  # whether no good row has followed a collapse
-        self.sentence = ""  # about the latest collapse
-        self._lowest = math.inf
+        self.rise = ""  # describes the latest collapse
+        self._lowest = math.inf if first is None else first
         for row in rows:
             self.add(row)
 
@@ -43,8 +44,7 @@ class Health:
             self.collapsed = False
         elif not self.collapsed and error > max(COLLAPSE_FACTOR * self._lowest, self._lowest + COLLAPSE_PX):
             self.collapsed = True
-            rise = f"the held-out error rose from {self._lowest:.1f} to {error:.1f} px"
-            self.sentence = f"the training collapsed after step {self.good_step}: {rise}"
+            self.rise = f"the held-out error rose from {self._lowest:.1f} to {error:.1f} px"
 
 
 def load_rows(path: Path) -> list[dict[str, Any]]:
@@ -72,16 +72,17 @@ def fits_of(rows: Sequence[Mapping[str, Any]]) -> list[list[Mapping[str, Any]]]:
 
 
 def collapse(rows: Sequence[Mapping[str, Any]]) -> str:
-    """A sentence if the held-out error of a finished model has collapsed at some time; otherwise empty."""
-    recovered = ""
+    """A sentence if the training of a finished model has collapsed at some time; otherwise empty."""
     for fit in fits_of(rows):
-        health = Health(fit)
-        if health.collapsed:
+        if (health := Health(fit)).collapsed:  # without a flow loss, or in an earlier release, which restored a state
             state = f"the state of step {health.good_step}" if fit[-1].get("restored") else "the collapsed state"
-            return f"{health.sentence}. The model is {state}. Lower optimize.learning_rate, or try another seed"
-        if health.sentence:
-            recovered = f"{health.sentence}. It recovered later"
-    return recovered
+            return f"the training collapsed after step {health.good_step}: {health.rise}. The model is {state}"
+    if count := max((row.get(RETRIES, 0) for row in rows), default=0):
+        return (
+            f"the training collapsed {'once' if count == 1 else f'{count} times'}. It returned to its last good state, "
+            f"and finished with 1/{2**count} of the learning rates"
+        )
+    return ""
 
 
 def decline(rows: Sequence[Mapping[str, Any]]) -> str:
@@ -95,7 +96,7 @@ def decline(rows: Sequence[Mapping[str, Any]]) -> str:
         if last > max(GOOD_FACTOR * lowest, lowest + DECLINE_PX):
             return (
                 f"the fit became worse after step {best_step}: the held-out error rose from {lowest:.1f} to "
-                f"{last:.1f} px. Raise optimize.steps or the batch (model.sampler), or try another seed"
+                f"{last:.1f} px. Raise optimize.steps or the batch (model.sampler)"
             )
     return ""
 
@@ -133,5 +134,5 @@ def _missed(last: Mapping[str, Any]) -> str:
         return ""
     return (
         f"the fit has missed what moves: held-out points that move {motion:.1f} px against the camera are "
-        f"{moving:.1f} px off, and still ones {still:.1f} px. Raise optimize.steps, or use quick for the moving points"
+        f"{moving:.1f} px off, and still ones {still:.1f} px. Use quick for the moving points"
     )

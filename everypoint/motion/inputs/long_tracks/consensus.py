@@ -41,7 +41,7 @@ class Consensus(NamedTuple):
 def consensus(tracks: LongTracks, queries: np.ndarray, first: np.ndarray, span: int, neighbours: int) -> Consensus:
     """Follow queries [N, 3] (t, x, y index) through ``span`` frames, each from its frame ``first`` [N] on."""
     queries = np.ascontiguousarray(queries, np.float32)
-    near, weight = _nearest_tracks(tracks, queries, neighbours)
+    near, weight = nearest_tracks(tracks, queries, neighbours)
     weight *= surface_weights(tracks, queries, near)
     shape = len(queries), span
     out = Consensus(np.full((*shape, 2), np.nan, np.float32), *np.zeros((2, *shape), np.float32))
@@ -57,7 +57,7 @@ def consensus(tracks: LongTracks, queries: np.ndarray, first: np.ndarray, span: 
     return out
 
 
-def _nearest_tracks(tracks: LongTracks, queries: np.ndarray, count: int) -> tuple[np.ndarray, np.ndarray]:
+def nearest_tracks(tracks: LongTracks, queries: np.ndarray, count: int) -> tuple[np.ndarray, np.ndarray]:
     """The nearest tracks int [N, count] on the object of each query, and their weights, which fall with the distance.
 
     If an object has too few tracks, the remaining weights are 0.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import functools
 
 import numpy as np
@@ -269,9 +270,9 @@ def test_it_does_not_stop_early_without_held_out_matches(tmp_path, monkeypatch):
 
 def test_a_restored_state_from_before_the_freeze_has_its_codes():
     made = trainer(nvp={"freeze_code": 0.5})
-    early, codes = {name: values.clone() for name, values in made.learned().items()}, made.model.bijection.codes()
+    early, codes = copy.deepcopy(made.state()), made.model.bijection.codes()
     made.before(STEPS - 1)
-    made.restore(early, 0)
+    made.load_state(early)
     assert torch.equal(made.model.bijection.codes(), codes)
 
 

@@ -2,15 +2,18 @@
 
 import signal
 
+import numpy as np
 import pytest
 import torch
 
+import everypoint
 from everypoint.applications.report.data import PresetReport, VideoReport
 from everypoint.base.artifacts.checkpoint import Checkpoints
 from everypoint.base.artifacts.runs.fit_log import collapse, fit_warnings, load_rows
 from everypoint.motion.training.loop import Fitting
-from tests.unit.motion.inputs.long_tracks.made import exact_tracks, trained, trainer
+from tests.unit.motion.inputs.long_tracks.made import exact_tracks, images, small, trained, trainer
 from tests.unit.motion.training.made import jsonl, same_state
+from tests.unit.motion.training.test_loop import timeless
 
 
 def rows_of(errors, key="error", **more):
@@ -28,7 +31,8 @@ def test_a_collapse_names_the_last_good_step(key):
     rows = rows_of([9, 2, 2.4, 4, 24, 5.8], key)
     assert "after step 300: the held-out error rose from 2.0 to 24.0 px. The model is the collapsed" in collapse(rows)
     assert VideoReport("a", results={"b": PresetReport(train_rows=rows)}).all_warnings == [f"b: {collapse(rows)}"]
-    assert collapse(rows_of([2, 24, 2.5], key)).endswith("It recovered later")
+    rows[-1]["restored"] = True  # by an earlier release
+    assert collapse(rows).endswith("The model is the state of step 300")
 
 
 @pytest.mark.slow_repeats
@@ -46,45 +50,93 @@ def test_each_temporal_window_starts_from_scratch():
 
 
 def answers_error(made):
-    """Of the model as it would be saved, in px."""
+    """Of the model as it would be saved, in px, on the square."""
     made.write_depth_maps()
     batch = made.sampler.gather(made.sampler.rows[::5])
     with torch.no_grad():
-        return float((made.model.transport(batch.xy_i, batch.i, batch.j).xy - batch.xy_j).norm(dim=-1).median())
+        error = (made.model.transport(batch.xy_i, batch.i, batch.j).xy - batch.xy_j).norm(dim=-1)
+    return float(error[(batch.xy_j - batch.xy_i)[:, 0] * (batch.j - batch.i) > 0].median())
+
+
+def fitted(folder, name, steps, before=None, **optimize):
+    """The trainer after one try of a fit; ``before`` is called with it and each step."""
+    options = {"log_every": 10, "per_frames": None} | optimize
+    made = trainer(name, steps=steps, optimize=options)
+    step = made.step
+    made.step = lambda number: (before and before(made, number), step(number))[1]
+    Fitting(made, Checkpoints(folder / "checkpoints", "f")).train()
+    return made
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("name", "choice"), [("motion-model", "restore"), ("omnimotion-fast", "restore"), ("motion-model", "warn")]
-)
-def test_the_last_good_state_survives_a_collapse_and_a_restart(name, choice, tmp_path, caplog):
-    def fit():
-        made = trainer(name, tracks=exact_tracks(count=600), optimize={"log_every": 5, "on_collapse": choice})
+def test_a_fit_that_diverges_by_its_learning_rate_ends_fully_trained(tmp_path):
+    made = fitted(tmp_path, "omnimotion-fast", 150, learning_rate=3.0)
+    rows = jsonl(tmp_path)
+    assert [row["step"] for row in rows] == list(range(10, 151, 10))
+    assert f"finished with 1/{2 ** rows[-1]['retries']} of the learning rates" in collapse(rows)
+    assert answers_error(made) < 2  # px; the square moves by up to 45 against the background
+    assert len({row["phase_start"] for row in rows}) == 3
+    assert made.model.field.opacity.levels[0].any()
 
-        @torch.no_grad()
-        def disturb(step):
-            if step == 5:
-                good.update({key: values.clone() for key, values in made.model.bijection.state_dict().items()})
-                for values in made.model.bijection.parameters():
-                    values += 0.5 * torch.randn(values.shape, generator=torch.Generator().manual_seed(0))
-            if step == 11:
-                signal.raise_signal(signal.SIGTERM)
-            before(step)
 
-        before = made.before
-        made.before = disturb
-        Fitting(made, Checkpoints(tmp_path / "checkpoints", "f")).train()
-        return made
+@pytest.mark.slow
+def test_a_collapse_that_the_median_error_hides_shows_in_the_loss(tmp_path):
+    made, losses = trainer("motion-model", steps=3, optimize={"log_every": 1}), iter([3.0, 90.0, 2.5, 2.0])
+    made.update = lambda *_: {"loss": torch.tensor(next(losses))}
+    Fitting(made, Checkpoints(tmp_path / "checkpoints", "f")).train()
+    assert [(row["loss"], row.get("retries")) for row in jsonl(tmp_path)] == [(3, None), (2.5, 1), (2, 1)]
 
-    good = {}
-    with pytest.raises(SystemExit):
-        fit()
-    made = fit()
-    restored = choice == "restore"
-    assert "collapsed after step 5" in caplog.text
-    assert ("the state of step 5" in collapse(load_rows(tmp_path / "train.jsonl"))) == restored
-    assert same_state(dict(made.model.bijection.state_dict()), good) == restored
-    assert (answers_error(made) < jsonl(tmp_path)[0]["error"] + 1) == restored
+
+@torch.no_grad()
+def ruin(made, step):
+    """Scramble the bijection in step 14, unless the fit has become more careful."""
+    if step == 14 and made.rate_factor == 1:
+        for values in made.model.bijection.parameters():
+            values += 0.5 * torch.randn(values.shape, generator=torch.Generator().manual_seed(0))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["motion-model", "omnimotion-fast"])
+def test_a_fit_that_is_stopped_around_its_collapse_ends_with_the_same_bits(name, tmp_path):
+    expected = fitted(tmp_path / "whole", name, 40, ruin)
+    assert [row.get("retries") for row in jsonl(tmp_path / "whole")] == [None, 1, 1, 1]
+
+    def stopping_at(stop):
+        return lambda made, step: (ruin(made, step), step == stop and signal.raise_signal(signal.SIGTERM))
+
+    for stop in (12, 16, 19, 13):  # before the damage, after it, in the step that notices it, and in the second try
+        with pytest.raises(SystemExit):
+            fitted(tmp_path, name, 40, stopping_at(stop))
+    fitted(tmp_path, name, 40, ruin, checkpoint_seconds=1e-9)
+    resumed = fitted(tmp_path, name, 40)  # as if it had been killed after its last checkpoint
+    for made in (expected, resumed):
+        made.write_depth_maps()
+    assert same_state(resumed.state(), expected.state())
+    assert timeless(jsonl(tmp_path)) == timeless(jsonl(tmp_path / "whole"))
+
+
+@pytest.mark.slow
+def test_a_stored_or_saved_model_warns_as_the_fresh_one(tmp_path, caplog):
+    def warnings_of(call):
+        caplog.clear()
+        return call(), [record.message for record in caplog.records if record.levelname == "WARNING"]
+
+    def fit(folder):
+        optimize = {"learning_rate": 1e-9, "depth_learning_rate": 1e-9, "depth_from_tracks": False}
+        options = small("cadex-fast", 1, optimize=optimize, long_tracks={"per_frame": 400})
+        return everypoint.fit(images(), "cadex-fast", options=options, folder=folder, store=tmp_path / "store")
+
+    model, fresh = warnings_of(lambda: fit(tmp_path / "a"))
+    assert ["the fit has missed what moves" in sentence for sentence in fresh] == [True]
+    model.save(tmp_path / "saved.pt")
+    assert warnings_of(lambda: fit(tmp_path / "b"))[1] == fresh
+    assert warnings_of(lambda: everypoint.load_model(tmp_path / "saved.pt"))[1] == fresh
+
+    model.dense(0).save(tmp_path / "dense.npz")
+    confidence = everypoint.load_dense(tmp_path / "dense.npz").confidence[1:4]  # in cells of 2 px
+    square, background = confidence[:, 12:19, 10:17], confidence[:, 4:28, 34:44]
+    assert np.quantile(square, 0.9) < 0.25
+    assert np.quantile(background, 0.1) > 0.25  # without features, no confidence is high
 
 
 @pytest.mark.slow
@@ -105,9 +157,11 @@ def test_training_on_starts_with_the_finished_weights_and_depth(name, monkeypatc
 
 
 @pytest.mark.slow
-def test_a_finished_model_that_the_first_steps_ruin_has_collapsed(tmp_path):
+def test_a_finished_model_that_the_first_steps_ruin_is_trained_again_more_carefully(tmp_path):
     tracks = exact_tracks(count=300)
     made = trainer("motion-model", steps=2, tracks=tracks, optimize={"learning_rate": 30})
     made.start_from(trained("motion-model", 2, tracks=tracks))
     Fitting(made, Checkpoints(tmp_path / "checkpoints", "f")).train()
-    assert "The model is the state of step 0" in collapse(load_rows(tmp_path / "train.jsonl"))
+    first, last = rows = load_rows(tmp_path / "train.jsonl")
+    assert (first["step"], last["step"]) == (0, 2)
+    assert "It returned to its last good state" in collapse(rows)

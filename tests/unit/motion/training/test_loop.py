@@ -222,57 +222,47 @@ def last_good(folder: Path) -> dict:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("poison", [poison_loss, poison_gradient], ids=["loss", "gradient"])
-@pytest.mark.parametrize("at", [0, 13, 19, STEPS - 1])
-def test_divergence_ends_the_run_within_a_row_and_keeps_the_last_good_checkpoint(tmp_path, poison, at):
-    if at > 5:
-        stopped_at(tmp_path, 5)
-    taken: list[int] = []
-    with pytest.raises(TrainingError, match="not finite") as error:
-        run(tmp_path, both(lambda _, step: taken.append(step), poison(at)))
-    assert taken[-1] - at <= tiny_preset().optimize.log_every
+@pytest.mark.parametrize("at", [0, 13, STEPS - 1])
+def test_a_divergence_at_any_rate_ends_the_run_and_keeps_a_good_checkpoint(tmp_path, poison, at, monkeypatch):
+    monkeypatch.setattr("everypoint.motion.training.loop.MAX_RETRIES", 2)
+    with pytest.raises(TrainingError, match=r"1/4 of the learning rates.*not finite") as error:
+        run(tmp_path, poison(at))
     assert "learning_rate" in str(error.value)
-    if at > 5:
-        assert last_good(tmp_path)["step"] == 6
-    rows = jsonl(tmp_path)
-    assert [row["step"] for row in rows] in ([], [10], [10, 20], [10, 20, 24])  # what went well is told
-    assert len(rows) >= at // 10
+    assert last_good(tmp_path)["step"] == at // 10 * 10
+    assert [row["step"] for row in jsonl(tmp_path)] == [10, 20][: at // 10]  # what went well is told
 
 
-@pytest.mark.parametrize("poison", [poison_loss, poison_gradient], ids=["loss", "gradient"])
-@pytest.mark.slow
-def test_a_signal_never_saves_a_diverged_state(tmp_path, poison):
-    stopped_at(tmp_path, 5)
-    with pytest.raises(TrainingError, match="not finite"):
-        run(tmp_path, both(poison(13), signalled_at(13)))
-    assert last_good(tmp_path)["step"] == 6
-    assert len(list((tmp_path / "checkpoints").glob("*.pt"))) == 1
+def poison_once(at: int, value: float = float("nan")) -> Hook:
+    """Before step ``at`` of the first try, Adam's second moments become ``value``. If infinite, nothing moves again."""
 
+    def before(made: CadexTrainer, step: int) -> None:
+        if step == at and made.rate_factor == 1:
+            for moments in made.optimizer.state_dict()["state"].values():
+                moments["exp_avg_sq"].fill_(value)
 
-@pytest.mark.slow
-def test_nor_does_the_clock(tmp_path):
-    preset = tiny_preset(checkpoint_seconds=1e-9)
-    with pytest.raises(TrainingError, match="not finite"):
-        run(tmp_path, poison_gradient(13), preset=preset)
-    assert last_good(tmp_path)["step"] == 13
+    return before
 
 
 @pytest.mark.slow
-def test_moments_that_overflow_are_a_divergence_too(tmp_path):
-    """A huge gradient makes Adam's second moment infinite: its parameter would never move again, silently."""
-
-    def unclipped(made, step):
-        made.clip = lambda: None
-
-    with pytest.raises(TrainingError, match="not finite"):
-        run(tmp_path, both(unclipped, poison_gradient(13, 1e30), signalled_at(13)))
+@pytest.mark.parametrize("value", [float("nan"), float("inf")])
+def test_neither_a_signal_nor_the_clock_saves_a_diverged_state_or_changes_the_result(tmp_path, value):
+    expected = run(tmp_path / "whole", poison_once(13, value))
+    assert [row.get("retries") for row in jsonl(tmp_path / "whole")] == [None, 1, 1]
+    assert steps_taken(expected) == {STEPS}
+    often = run(tmp_path / "clock", poison_once(13, value), tiny_preset(checkpoint_seconds=1e-9))
+    with pytest.raises(SystemExit):
+        run(tmp_path, both(poison_once(13, value), signalled_at(13)))
+    assert last_good(tmp_path)["step"] == 11
+    for other in (often, run(tmp_path)):
+        assert same_state(other.state(), expected.state())
 
 
 @pytest.mark.slow
-def test_a_diverged_run_that_is_started_again_goes_on_from_its_last_good_checkpoint(tmp_path, undisturbed):
-    stopped_at(tmp_path, 5)
-    with pytest.raises(TrainingError):
-        run(tmp_path, poison_loss(13))
-    assert same_state(run(tmp_path).state(), undisturbed[0])
+def test_without_the_flow_loss_the_held_out_error_may_rise(tmp_path):
+    made, errors = trainer(tiny_preset(losses={"flow": 0})), iter([1.0, 10.0, 20.0, 30.0])
+    made.held_out_errors = lambda: {"error": next(errors)}
+    Fitting(made, Checkpoints(tmp_path / "checkpoints", "f")).train()
+    assert made.rate_factor == 1
 
 
 # ------------------------------------------------------------------------------------------------ the step

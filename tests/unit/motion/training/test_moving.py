@@ -7,6 +7,7 @@ import pytest
 import torch
 
 from everypoint.base.artifacts.checkpoint import Checkpoints
+from everypoint.base.artifacts.runs.fit_log import missed_motion
 from everypoint.motion.fit import prepare
 from everypoint.motion.training.loop import Fitting
 from tests.unit.motion.inputs.long_tracks import made as on_tracks
@@ -20,7 +21,7 @@ def knowing_the_camera(made, step):
 
 
 @pytest.mark.slow
-def test_a_model_of_the_camera_alone_is_noticed_on_long_tracks(tmp_path, caplog):
+def test_a_model_of_the_camera_alone_is_noticed_on_long_tracks(tmp_path):
     made = knowing_the_camera(on_tracks.trainer("motion-model", steps=1), on_tracks.BACKGROUND[4:])
     made.step = lambda _: {"loss": torch.ones(())}
     Fitting(made, Checkpoints(tmp_path / "checkpoints", "f")).train()
@@ -28,7 +29,7 @@ def test_a_model_of_the_camera_alone_is_noticed_on_long_tracks(tmp_path, caplog)
     assert max(last["error"], last["error_still"]) < 0.01
     assert last["error_moving"] == pytest.approx(last["motion"], abs=0.01)
     assert last["motion"] > 20
-    assert "the fit has missed what moves" in caplog.text
+    assert "the fit has missed what moves" in missed_motion([last])
 
 
 @pytest.mark.slow_repeats

@@ -47,8 +47,7 @@ def test_parameters_start_from_the_options_move_by_their_rate_and_are_resumed():
     resumed.load_state(copy.deepcopy(first.state()))
     for trainer in (first, resumed):
         trainer.step(1)
-    assert same_state(dict(first.learned()), dict(resumed.learned()))
-    assert "loss mine: scale" in first.learned()
+    assert same_state(first.state(), resumed.state())
 
 
 @pytest.mark.slow

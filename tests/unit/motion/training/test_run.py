@@ -183,7 +183,7 @@ def test_a_training_has_its_precision_and_no_longer(inputs, tmp_path, monkeypatc
         monkeypatch.setattr(CadexTrainer, name, note)
     before = torch.backends.cuda.matmul.fp32_precision
     optimize(*inputs, small_preset(steps=3, log_every=3, matmul=matmul), tmp_path / "out", CPU, 0)
-    assert seen == [within] * 4
+    assert seen == [within] * 5
     assert torch.backends.cuda.matmul.fp32_precision == before
 
 
