@@ -10,6 +10,7 @@ import numpy as np
 import torch
 
 from everypoint.base.numerics.reproducible import full_precision
+from everypoint.base.numerics.transfers import upload
 from everypoint.base.track_arrays import TrackArrays, batches, empty_tracks
 from everypoint.geometry import cell_centres, inside_index, small_size
 from everypoint.motion.model import Anchor, VideoModel
@@ -134,9 +135,7 @@ def _passes(model: VideoModel, xy: np.ndarray, *others: np.ndarray | int) -> lis
     """Points and their other values on the model's device, in as many pieces as its memory requires."""
     flat = [xy.astype(np.float32).reshape(-1, 2), *(np.broadcast_to(of, xy.shape[:-1]).ravel() for of in others)]
     device = next(model.parameters()).device
-    return list(
-        zip(*(torch.tensor(of, device=device).split(points_at_once(model, device)) for of in flat), strict=True)
-    )
+    return list(zip(*(upload(of.copy(), device).split(points_at_once(model, device)) for of in flat), strict=True))
 
 
 @retried
