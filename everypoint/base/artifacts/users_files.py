@@ -51,7 +51,7 @@ def merging(
     This is a three-way merge, whose base is what earlier imports wrote. Those rows follow their source, and what a
     person has added, changed or deleted stays, except with ``overwrite``. Rows are compared by their ``repr``.
     """
-    record, origin = _read_record(table).get("rows", {}) if rows else {}, str(source.resolve())
+    record, origin = _read_record(table).get("rows", {}) if rows else {}, _relative(source, table)
     old_names, new_names = {key[0] for key in rows}, {key[0] for key in new}
     old_digests, new_digests = ({key: _digest(row) for key, row in of.items()} for of in (rows, new))
     result, conflicts, renamed = dict(rows), [], set(new_digests.values())
@@ -82,6 +82,14 @@ def keep_copy(path: Path) -> Path:
     with atomic.atomic_path(copy := next(name for name in names if not name.exists())) as temporary:
         shutil.copyfile(path, temporary)
     return copy
+
+
+def _relative(source: Path, table: Path) -> str:
+    """The path from a table to a file, which stays the same when their project is moved."""
+    try:
+        return Path(os.path.relpath(source.resolve(), table.absolute().parent.resolve())).as_posix()
+    except ValueError:  # on another drive of Windows
+        return source.resolve().as_posix()
 
 
 def _record_of(path: Path) -> Path:

@@ -173,16 +173,20 @@ def check_rows(table: Table, rows: Rows, meta: VideoMeta, last: int | None) -> N
 
 
 def warn_of(table: Table, rows: Rows) -> None:
-    """Warn of likely mistakes: a legacy encoding, a missing column id, and ids that differ only in case or spaces."""
+    """Warn of likely mistakes: a legacy encoding, and a missing column id."""
     if table.encoding == WESTERN and not all(map(str.isascii, rows.ids)):
         log.warning("%s is not Unicode; if names look wrong, save it as 'CSV UTF-8'", table.name)
     if "id" not in table.columns and len(table.header) > 3 + len(table.columns.keys() & {"visible", "until"}):
         log.warning("%s has no column id, so points are named by their lines", table.name)
+
+
+def warn_of_alike(file: str, ids: list[str]) -> None:
+    """Warn of ids that differ only in case, spaces or a full stop."""
     alike: dict[str, str] = {}
-    for name in rows.ids:
+    for name in ids:
         key = " ".join(unicodedata.normalize("NFKC", name).casefold().replace("\0", " ").split()).rstrip(" .")
         if alike.setdefault(key, name) != name:
-            log.warning("%s: %r and %r are two tracks; are they the same?", table.name, alike[key], name)
+            log.warning("%s: %r and %r are two tracks; are they the same?", file, alike[key], name)
 
 
 def outside_frame(what: str, x: float, y: float, meta: VideoMeta) -> InputError:

@@ -16,7 +16,7 @@ from everypoint.config.sections import FramesOptions
 from everypoint.data.points.formats import deeplabcut, imagej, particles, sleap, trackmate
 from everypoint.data.points.labels import Labels, Source
 from everypoint.data.points.ownership import own_rows
-from everypoint.data.points.query_rows import check_rows, read_rows, units_of, warn_of
+from everypoint.data.points.query_rows import check_rows, read_rows, units_of, warn_of, warn_of_alike
 from everypoint.data.points.roles import roles_in
 from everypoint.data.points.table import SOURCE_FRAME, Table, plain
 from everypoint.data.points.units import FROM_1, name_and_unit, pixel_in
@@ -59,6 +59,7 @@ def read_labels(
             if last is not None and (latest := labels.rows.t.max()) > last:
                 why = f"it has labels in frame {latest}, counted from 0, but the last frame of the video is {last}"
                 raise InputError(f"{source.name} does not fit {meta.name}", why)
+            warn_of_alike(source.name, labels.rows.ids)
             return labels
     return _read_ours(source, last)
 
@@ -93,6 +94,7 @@ def _read_ours(source: Source, last: int | None) -> Labels:
     visibility.warn()
     check_rows(table, rows, source.meta, last)
     warn_of(table, rows)
+    warn_of_alike(table.name, rows.ids)
     has_other_flags = visibility.marking - {table.columns.get("visible")}  # which would overrule later edits
     converted = first or across or down or table != whole or header == NAPARI or has_other_flags
     return Labels(table.name, rows, roles_in(table), converted=bool(converted))

@@ -164,6 +164,8 @@ def read_csv(source: Source) -> Labels | None:
         for k, name in enumerate(names):
             if (kind := name.rpartition(".")[2]) in ("track", "node"):
                 columns[name] = [row[k].strip() or None for _, row in rows]
+                if kind == "node" and None in columns[name]:
+                    raise table.wrong(rows[columns[name].index(None)][0], "it names no node")
             elif kind in ("x", "y", "score"):
                 values = np.array([cells.number(row[k], line) for line, row in rows])
                 # sleap-io would replace the missing score of a person's label by 1.
@@ -206,7 +208,8 @@ def _is_predicted(instance: Any) -> bool:
     """Whether an instance has scores. From exported files, sleap-io reads a person's labels as predictions too."""
     if not hasattr(instance, "score"):
         return False
-    return bool(0 < instance.score < math.inf or np.isfinite(instance.points["score"]).any())
+    scores = instance.points["score"][instance.points["visible"]]
+    return bool(0 < instance.score < math.inf or np.isfinite(scores).any())
 
 
 def _are_several(instances: list[Instance]) -> bool:

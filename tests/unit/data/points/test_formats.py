@@ -220,6 +220,11 @@ def test_the_analysis_table_prefers_rows_without_a_score(read):
     assert read(text) == {"nose": [(0, 50.5, 40.5)]}
 
 
+def test_a_table_of_points_may_lack_rows(read):
+    text = "frame_idx,node,x,y,score\n0,nose,1,2,\n0,tail,3,4,\n5,nose,5,6,\n"
+    assert read(text) == {"nose": [(0, 1.5, 2.5), (5, 5.5, 6.5)], "tail": [(0, 3.5, 4.5)]}
+
+
 def test_damaged_and_too_large_files(read, tmp_path, monkeypatch):
     file = project(tmp_path / "a.slp", ("v.mp4", 1, "", 3, False), ("v.mp4", 2, "", 3, False))
     monkeypatch.setattr(sleap, "MOST_POINTS", 1)

@@ -1,5 +1,6 @@
 """``everypoint import`` merges labels into the table beside a video, and loses nothing that a person has done."""
 
+import shutil
 from pathlib import Path
 
 import pytest
@@ -57,6 +58,12 @@ def test_a_conflict_is_named_and_decided_by_overwrite(caplog, capsys):
     assert "keeps its own rows for nose in frame 0; --overwrite" in caplog.text + capsys.readouterr().err
     assert imported(nose(t0=10, t2=12), "--overwrite") == {"nose": {0: 10, 2: 12}}
     assert "0,30,20,nose" in Path("clip.queries.csv.before").read_text()
+
+
+def test_a_moved_project_knows_its_imported_rows(tmp_path, tmp_path_factory, monkeypatch):
+    imported(nose(t0=10, t2=12))
+    monkeypatch.chdir(shutil.copytree(tmp_path, tmp_path_factory.mktemp("moved") / "project"))
+    assert imported(nose(t0=10)) == {"nose": {0: 10}}
 
 
 def test_a_deleted_table_is_written_again():
