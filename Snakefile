@@ -2,6 +2,7 @@
 #
 #   snakemake                                   the folder named in workflow_config.yaml
 #   snakemake -n                                what would be done, how long it takes and how much disk it needs
+#   snakemake -n -p                             also the command of every job
 #   snakemake --configfile my.yaml --directory elsewhere
 
 import everypoint.pipeline.jobs.startup
@@ -11,8 +12,8 @@ from snakemake.utils import min_version
 min_version("9.27")
 
 # plan: the videos and presets of workflow_config.yaml. needs: the time, memory and GPUs of each job.
-# state: which results are current. This also sets the path variable <results>.
-plan, needs, state = load_plan(workflow)
+# jobs: the functions that the rules name. This also sets the path variable <results>.
+plan, needs, jobs = load_plan(workflow)
 VIDEOS = list(plan.videos.entries)  # for the rules of a Snakefile that includes ours
 FORMER_TARGET = workflow.default_target  # of a workflow that imports this one
 
@@ -26,22 +27,12 @@ if plan.config.shards.size:
 else:
 
     include: "rules/common.smk"
-    include: "rules/templates.smk"
     include: "rules/frames.smk"
     include: "rules/evidence.smk"
     include: "rules/track.smk"
     include: "rules/report.smk"
 
-    if state.may_restore:
-
-        include: "rules/restore.smk"
-
-    TARGETS = [
-        "<results>/report.html",
-        "<results>/metrics.csv",
-        "<results>/report/summary.json",
-        *plan.tables(),
-    ]
+    TARGETS = [f"<results>/{name}" for name in plan.report_files]
 
 
 rule all:

@@ -48,7 +48,7 @@ EVERYDAY = {  # with an example of each
     "evaluate": "everypoint evaluate results/clip/tracks/quick/tracks.npz clip.annotations.npz",
     "demo": "everypoint demo",
 }
-FOR_DEVELOPERS = ("convert-omnimotion", "evaluate-checkpoints", "demo-pips", "render-")  # beginnings of names
+FOR_DEVELOPERS = ("stage", "convert-omnimotion", "evaluate-checkpoints", "demo-pips", "render-")  # beginnings of names
 
 
 class Parser(argparse.ArgumentParser):
@@ -86,6 +86,7 @@ def parser() -> argparse.ArgumentParser:
     root = Parser()
     for module in MODULES:
         importlib.import_module(f"everypoint.{module}").register(root.commands)
+    root.commands.add_parser("stage", help="run one job of the workflow, as `snakemake -n -p` prints it")
     return root
 
 
@@ -105,6 +106,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
         system.speak_utf8()
     words = sys.argv[1:] or ["--help"] if arguments is None else arguments
     try:
+        if words[0] == "stage":  # whose flags depend on the stage
+            importlib.import_module("everypoint.pipeline.jobs.startup")
+            importlib.import_module("everypoint.interfaces.commands.stage").main(words[1:])
+            return 0
         _protect_addresses(words)
         options = parser().parse_args(words)
         code = options.run(options)

@@ -1,60 +1,40 @@
-# What several rules share. A rule names the files that it always reads. Its parameters, and the inputs that depend on
-# the preset or the video, come from the declaration at the end of everypoint/pipeline/stages/RULE.py.
+# What the rules share. Each runs `everypoint stage NAME`, and writes to a path that has the key of its result.
+#
+#   result("flow")   the files of the step that everypoint/pipeline/stages/chain.py passes as that argument, if any
+#   own_files        the user's videos, labels and weights that the stage reads
+#   parameters       the command's first words, and its flags for the options, the source and the key
+#
+# A job's log is <results>/VIDEO/logs/RULE.PRESET.log, and its benchmark lies beside that.
 
 import re
 
-from everypoint.pipeline.plan.partial import partial as partial_report
+from everypoint.pipeline.plan.finishing import write_partial_report
+from everypoint.pipeline.plan.patches.commands import EVERYPOINT
 from everypoint.pipeline.plan.resources.placement import Placement
-from everypoint.pipeline.plan.rule_names import with_signature
+from everypoint.pipeline.plan.rules import documented_pattern
 
 
 wildcard_constraints:
     video=r"[A-Za-z0-9._][A-Za-z0-9._-]*",
-    key=r"[a-z0-9-]+-[0-9a-f]{6}",
-    shard=r"\d+of\d+",
     preset="|".join(map(re.escape, plan.presets)),
-    kind=r"[a-z-]+",
+    method=r"[a-z0-9_-]+-[0-9a-f]{6}",
+    key=r"[0-9a-f]{20}",
+    part=r"\d+of\d+|[a-z-]+",
 
 
 placement = Placement(workflow, needs)
+result, own_files = jobs.result, jobs.files
+parameters = {"everypoint": EVERYPOINT, "arguments": jobs.arguments}
+resources = needs.resources()
 
 
 def products_of(video, outdated=False):
-    """The input function for everything of one video that the report shows, or only for what a job must make."""
+    """The input function for everything of one video that the report shows, or only for what jobs must make."""
 
     def products(wildcards):
-        if not state.has_shots(video):  # Snakemake asks again when the shots are known
-            checkpoints.shots.get(video=video)
-        found = plan.products(plan.videos.parts(video))
-        return state.outdated(found) if outdated else found
+        if not jobs.has_shots(video):  # Snakemake asks again when the shots are known
+            key = plan.places.key(plan.step(video, "shots"))
+            checkpoints.shots.get(video=video, key=key.digest)
+        return jobs.products(video, outdated=outdated)
 
     return products
-
-
-def inputs_of(stage, besides=()):
-    """The input function for what a stage reads besides the files that its rule names.
-
-    It also tells Snakemake whether the result is current; see everypoint/pipeline/plan/state.py.
-    """
-
-    @with_signature
-    def inputs(wildcards):
-        declared = plan.inputs_of(stage, wildcards)
-        others = {name: path for name, path in declared.items() if name not in besides}
-        return others | state.trigger(stage, wildcards)
-
-    return inputs
-
-
-def params_of(stage):
-    """The parameters of a stage's rule: its arguments, with the key of its result. A dry run reads no file for them."""
-
-    @with_signature
-    def arguments(wildcards):
-        if workflow.dryrun:
-            return {}
-        networks = needs.networks(wildcards) if stage == "long_tracks" else {}
-        keyed = state.keyed(stage, wildcards, networks.values())
-        return plan.arguments(stage, wildcards) | {"keyed": keyed}
-
-    return {"arguments": arguments}

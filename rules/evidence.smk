@@ -1,215 +1,220 @@
 # What trackers and models work from: flows, features, depth, the filter, matches and long tracks. Presets with
-# equal options share them; everypoint/pipeline/plan/preset_jobs.py tells which job reads which.
+# equal options share them.
 
 
-use rule torch_stage as flow with:
-    """Optical flow between pairs of frames; one shard of them per job.
-
-    Reads frames.
-    """
+rule flow:
+    """Optical flow between pairs of frames; one part of them per job."""
     input:
-        unpack(inputs_of("flow", besides=["frames", "meta"])),
-        frames="<results>/{video}/frames/frames.npy",
-        meta="<results>/{video}/frames/video.json",
+        frames=result("frames"),
+        own=own_files,
     output:
-        directory("<results>/{video}/flow/{key}/{shard}"),
-    pathvars:
-        job="flow.{key}.{shard}",
-    threads: 4
+        directory("<results>/{video}/flow/{method}-{key}/{part}"),
+    conda:
+        "../envs/torch.yaml"
+    threads: jobs.threads(4)
     resources:
-        **needs.of("flow"),
+        **resources,
     params:
-        **params_of("flow"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage flow --frames {input.frames:q} --output {output:q} --log {log:q} "
+        "{params.arguments:q}"
 
 
-use rule torch_stage as features_part with:
-    """Appearance features of a part of a long video, see jobs.minutes. The rule features joins the parts.
-
-    Reads frames.
-    """
+rule features_part:
+    """Appearance features of a part of a long video, see jobs.minutes."""
     input:
-        unpack(inputs_of("features", besides=["frames", "meta"])),
-        frames="<results>/{video}/frames/frames.npy",
-        meta="<results>/{video}/frames/video.json",
+        frames=result("frames"),
+        own=own_files,
     output:
-        features=temp("<results>/{video}/features/{key}/{shard}/features.npy"),
-        meta=temp("<results>/{video}/features/{key}/{shard}/features.json"),
-    pathvars:
-        job="features_part.{key}.{shard}",
-    threads: 2
+        features=temp("<results>/{video}/features/{method}-{key}/{part}/features.npy"),
+        meta=temp("<results>/{video}/features/{method}-{key}/{part}/features.json"),
+    conda:
+        "../envs/torch.yaml"
+    threads: jobs.threads(2)
     resources:
-        **needs.of("features"),
+        **resources,
     params:
-        **params_of("features"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage features --frames {input.frames:q} --output {output.features:q} "
+        "--log {log:q} {params.arguments:q}"
 
 
-use rule torch_stage as features with:
-    """Appearance features of every frame.
-
-    Reads frames; of a long video, also its parts.
-    """
+rule features:
+    """Appearance features of every frame, computed or joined from their parts."""
     input:
-        unpack(inputs_of("features", besides=["frames", "meta"])),
-        frames="<results>/{video}/frames/frames.npy",
-        meta="<results>/{video}/frames/video.json",
+        frames=result("frames"),
+        parts=result("parts"),
+        descriptions=result("descriptions"),
+        own=own_files,
     output:
-        features="<results>/{video}/features/{key}/features.npy",
-        meta="<results>/{video}/features/{key}/features.json",
-    pathvars:
-        job="features.{key}",
-    threads: 2
+        features="<results>/{video}/features/{method}-{key}/features.npy",
+        meta="<results>/{video}/features/{method}-{key}/features.json",
+    conda:
+        "../envs/torch.yaml"
+    threads: jobs.threads(2)
     resources:
-        **needs.of("features"),
+        **resources,
     params:
-        **params_of("features"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage features --frames {input.frames:q} --parts {input.parts:q} "
+        "--output {output.features:q} --log {log:q} {params.arguments:q}"
 
 
-use rule torch_stage as depth with:
-    """A depth prior of every frame, from a network or from the user's files.
-
-    Reads frames.
-    """
+rule depth:
+    """A depth prior of every frame, from a network or from the user's files."""
     input:
-        unpack(inputs_of("depth", besides=["frames", "meta"])),
-        frames="<results>/{video}/frames/frames.npy",
-        meta="<results>/{video}/frames/video.json",
+        frames=result("frames"),
+        own=own_files,
     output:
-        depth="<results>/{video}/depth/{key}/depth.npy",
-        mask="<results>/{video}/depth/{key}/depth.mask.npy",
-        meta="<results>/{video}/depth/{key}/depth.json",
-    pathvars:
-        job="depth.{key}",
-    threads: 2
+        depth="<results>/{video}/depth/{method}-{key}/depth.npy",
+        mask="<results>/{video}/depth/{method}-{key}/depth.mask.npy",
+        meta="<results>/{video}/depth/{method}-{key}/depth.json",
+    conda:
+        "../envs/torch.yaml"
+    threads: jobs.threads(2)
     resources:
-        **needs.of("depth"),
+        **resources,
     params:
-        **params_of("depth"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage depth --frames {input.frames:q} --output {output.depth:q} --log {log:q} "
+        "{params.arguments:q}"
 
 
-use rule torch_stage as sparse with:
-    """Matches of one source besides the flows, such as CoTracker or a file of tracks.
-
-    Reads frames; features and depth, if the source uses them.
-    """
+rule sparse:
+    """Matches of one source besides the flows, such as CoTracker or a file of tracks."""
     input:
-        unpack(inputs_of("sparse", besides=["frames", "meta"])),
-        frames="<results>/{video}/frames/frames.npy",
-        meta="<results>/{video}/frames/video.json",
+        frames=result("frames"),
+        features=result("features"),
+        depth=result("depth"),
+        own=own_files,
     output:
-        matches="<results>/{video}/sparse/{key}/matches.npz",
-        statistics="<results>/{video}/sparse/{key}/sparse.json",
-    pathvars:
-        job="sparse.{key}",
+        matches="<results>/{video}/sparse/{method}-{key}/matches.npz",
+        statistics="<results>/{video}/sparse/{method}-{key}/sparse.json",
     conda:
         placement.environment("sparse")
-    threads: 2
+    threads: jobs.threads(2)
     resources:
-        **needs.of("sparse"),
+        **resources,
     params:
-        **params_of("sparse"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage sparse --frames {input.frames:q} --features {input.features:q} "
+        "--depth {input.depth:q} --output {output.matches:q} --log {log:q} {params.arguments:q}"
 
 
-use rule torch_stage as matches with:
-    """The table of filtered matches from which the published models learn.
-
-    Reads frames; flow, features, depth and sparse, as the preset chooses.
-    """
+rule matches:
+    """The table of filtered matches from which the published models learn."""
     input:
-        unpack(inputs_of("matches", besides=["frames", "meta"])),
-        frames="<results>/{video}/frames/frames.npy",
-        meta="<results>/{video}/frames/video.json",
+        frames=result("frames"),
+        flow=result("flow"),
+        features=result("features"),
+        depth=result("depth"),
+        sparse=result("sparse"),
+        own=own_files,
     output:
-        matches="<results>/{video}/matches/{key}/matches.npz",
-        statistics="<results>/{video}/matches/{key}/filter.json",
-    pathvars:
-        job="matches.{key}",
-    threads: 2
+        matches="<results>/{video}/matches/{method}-{key}/matches.npz",
+        statistics="<results>/{video}/matches/{method}-{key}/filter.json",
+    conda:
+        "../envs/torch.yaml"
+    threads: jobs.threads(2)
     resources:
-        **needs.of("matches"),
+        **resources,
     params:
-        **params_of("matches"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage matches --frames {input.frames:q} --flow {input.flow:q} "
+        "--features {input.features:q} --depth {input.depth:q} --sparse {input.sparse:q} "
+        "--output {output.matches:q} --log {log:q} {params.arguments:q}"
 
 
-use rule torch_stage as source_tracks with:
-    """Whole tracks of one source besides the flows, such as CoTracker or a file, for long tracks.
-
-    Reads frames.
-    """
+rule source_tracks:
+    """Whole tracks of one source besides the flows, such as CoTracker or a file, for long tracks."""
     input:
-        unpack(inputs_of("source_tracks", besides=["frames", "meta"])),
-        frames="<results>/{video}/frames/frames.npy",
-        meta="<results>/{video}/frames/video.json",
+        frames=result("frames"),
+        own=own_files,
     output:
-        "<results>/{video}/source_tracks/{key}/tracks.npz",
-    pathvars:
-        job="source_tracks.{key}",
+        "<results>/{video}/source_tracks/{method}-{key}/tracks.npz",
     conda:
         placement.environment("source_tracks")
-    threads: 2
+    threads: jobs.threads(2)
     resources:
-        **needs.of("source_tracks"),
+        **resources,
     params:
-        **params_of("source_tracks"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage source_tracks --frames {input.frames:q} --output {output:q} --log {log:q} "
+        "{params.arguments:q}"
 
 
-use rule torch_stage as filter with:
-    """Which flows and tracks pass the checks of cycle consistency and appearance, before long tracks.
-
-    Reads the description of the frames; flow, source_tracks and features, as the preset chooses.
-    """
+rule filter:
+    """Which flows and tracks pass the checks of cycle consistency and appearance, before long tracks."""
     input:
-        unpack(inputs_of("filter", besides=["meta"])),
-        meta="<results>/{video}/frames/video.json",
+        meta=result("meta"),
+        flow=result("flow"),
+        source_tracks=result("source_tracks"),
+        features=result("features"),
+        own=own_files,
     output:
-        masks="<results>/{video}/filter/{key}/masks.npz",
-        statistics="<results>/{video}/filter/{key}/filter.json",
-    pathvars:
-        job="filter.{key}",
-    threads: 2
+        masks="<results>/{video}/filter/{method}-{key}/masks.npz",
+        statistics="<results>/{video}/filter/{method}-{key}/filter.json",
+    conda:
+        "../envs/torch.yaml"
+    threads: jobs.threads(2)
     resources:
-        **needs.of("filter"),
+        **resources,
     params:
-        **params_of("filter"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage filter --meta {input.meta:q} --flow {input.flow:q} "
+        "--source-tracks {input.source_tracks:q} --features {input.features:q} --output {output.masks:q} "
+        "--log {log:q} {params.arguments:q}"
 
 
-use rule torch_stage as networks with:
-    """The part of the long tracks that keeps a GPU busy. Where no GPU pays, the rule long_tracks does it.
-
-    Reads frames.
-    """
+rule networks:
+    """The part of the long tracks that keeps a GPU busy. Where no GPU pays, the rule long_tracks does it."""
     input:
-        unpack(inputs_of("networks", besides=["frames", "meta"])),
-        frames="<results>/{video}/frames/frames.npy",
-        meta="<results>/{video}/frames/video.json",
+        frames=result("frames"),
+        own=own_files,
     output:
-        temp(directory("<results>/{video}/networks/{key}")),
-    pathvars:
-        job="networks.{key}",
-    threads: 4
+        temp(directory("<results>/{video}/networks/{method}-{key}")),
+    conda:
+        "../envs/torch.yaml"
+    threads: jobs.threads(4)
     resources:
-        **needs.of("networks"),
+        **resources,
     params:
-        **params_of("networks"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage networks --frames {input.frames:q} --output {output:q} --log {log:q} "
+        "{params.arguments:q}"
 
 
-use rule torch_stage as long_tracks with:
-    """Thousands of long tracks, from which the fast models learn.
-
-    Reads frames; flow, source_tracks, filter and features, if they are stored; networks, if that is a job of its own.
-    """
+rule long_tracks:
+    """Thousands of long tracks, from which the fast models learn."""
     input:
-        unpack(inputs_of("long_tracks", besides=["frames", "meta"])),
-        unpack(needs.networks),
-        frames="<results>/{video}/frames/frames.npy",
-        meta="<results>/{video}/frames/video.json",
+        frames=result("frames"),
+        flow=result("flow"),
+        source_tracks=result("source_tracks"),
+        masks=result("masks"),
+        features=result("features"),
+        networks=result("networks"),
+        own=own_files,
     output:
-        "<results>/{video}/long_tracks/{key}/long_tracks.npz",
-    pathvars:
-        job="long_tracks.{key}",
+        "<results>/{video}/long_tracks/{method}-{key}/long_tracks.npz",
     group:
-        placement.group("long_tracks")
-    threads: 4
+        placement.group
+    conda:
+        "../envs/torch.yaml"
+    threads: jobs.threads(4)
     resources:
-        **needs.of("long_tracks"),
+        **resources,
     params:
-        **params_of("long_tracks"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage long_tracks --frames {input.frames:q} --flow {input.flow:q} "
+        "--source-tracks {input.source_tracks:q} --masks {input.masks:q} --features {input.features:q} "
+        "--networks {input.networks:q} --output {output:q} --log {log:q} {params.arguments:q}"

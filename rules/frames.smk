@@ -1,130 +1,120 @@
-# From sources to frames and queries. The user's own files are no inputs, but part of the key of a result: their
-# times do not matter, and Snakemake would read < and { in their names as something else.
+# From sources to frames and queries.
 
 
 checkpoint shots:
     """Where a video is cut; only for on_cut: split. Each shot is a video of its own from here on."""
     input:
-        unpack(inputs_of("shots")),
+        own=own_files,
     output:
-        "<results>/{video}/shots/shots.json",
-    log:
-        "<results>/{video}/logs/shots.log",
-    benchmark:
-        "<results>/{video}/logs/shots.jsonl"
+        "<results>/{video}/shots/.{key}/shots.json",
     conda:
         "../envs/base.yaml"
     resources:
-        **needs.of("shots"),
+        **resources,
     params:
-        **params_of("shots"),
-    script:
-        "../scripts/stage.py"
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage shots --output {output:q} --log {log:q} {params.arguments:q}"
 
 
-use rule stage as frames with:
-    """Decode a video into its working frames.
-
-    Reads shots, if the video is split.
-    """
+rule frames:
+    """Decode a video into its working frames."""
     input:
-        unpack(inputs_of("frames")),
+        shots=result("shots"),
+        own=own_files,
     output:
-        frames="<results>/{video}/frames/frames.npy",
-        meta="<results>/{video}/frames/video.json",
-    pathvars:
-        job="frames",
+        frames="<results>/{video}/frames/.{key}/frames.npy",
+        meta="<results>/{video}/frames/.{key}/video.json",
     group:
-        placement.group("frames")
+        placement.group
+    conda:
+        "../envs/base.yaml"
     resources:
-        **needs.of("frames"),
+        **resources,
     params:
-        **params_of("frames"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage frames --shots {input.shots:q} --output {output.frames:q} --log {log:q} "
+        "{params.arguments:q}"
 
 
-# A long video is read in windows, so its two files have a rule each, and frames.npy is made only if a stage needs it.
-use rule frames as scan with:
-    """Describe a long video without storing its frames."""
+rule scan:
+    """Describe a long video. Its frames are stored only if a stage needs all of them."""
     input:
-        unpack(inputs_of("scan")),
+        shots=result("shots"),
+        own=own_files,
     output:
-        meta="<results>/{video}/frames/video.json",
-    wildcard_constraints:
-        video=plan.videos.streamed_pattern,
-    params:
-        **params_of("scan"),
-
-
-use rule frames as extract with:
-    """Store the frames of a long video, if some stage needs all of them."""
-    input:
-        unpack(inputs_of("extract")),
-    output:
-        frames="<results>/{video}/frames/frames.npy",
-    pathvars:
-        job="extract",
-    wildcard_constraints:
-        video=plan.videos.streamed_pattern,
-    params:
-        **params_of("extract"),
-
-
-ruleorder: scan > extract > frames
-
-
-use rule torch_stage as objects with:
-    """Segment the objects that are marked beside a video.
-
-    Reads frames.
-    """
-    input:
-        unpack(inputs_of("objects", besides=["meta"])),
-        meta="<results>/{video}/frames/video.json",
-    output:
-        "<results>/{video}/objects/objects.json",
-    pathvars:
-        job="objects",
-    threads: 4
+        "<results>/{video}/frames/.{key}-scan/video.json",
+    conda:
+        "../envs/base.yaml"
     resources:
-        **needs.of("objects"),
+        **resources,
     params:
-        **params_of("objects"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage scan --shots {input.shots:q} --output {output:q} --log {log:q} "
+        "{params.arguments:q}"
 
 
-use rule torch_stage as geometry with:
-    """Solve the cameras and the depth of every shot.
-
-    Reads frames; objects, if some are marked.
-    """
+rule objects:
+    """Segment the objects that are marked beside a video."""
     input:
-        unpack(inputs_of("geometry", besides=["meta"])),
-        meta="<results>/{video}/frames/video.json",
+        frames=result("frames"),
+        meta=result("meta"),
+        own=own_files,
     output:
-        cameras="<results>/{video}/geometry/geometry.npz",
-        depth="<results>/{video}/geometry/depth.npy",
-        moving="<results>/{video}/geometry/moving.npy",
-    pathvars:
-        job="geometry",
-    threads: 2
+        "<results>/{video}/objects/.{key}/objects.json",
+    conda:
+        "../envs/torch.yaml"
+    threads: jobs.threads(4)
     resources:
-        **needs.of("geometry"),
+        **resources,
     params:
-        **params_of("geometry"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage objects --frames {input.frames:q} --meta {input.meta:q} --output {output:q} "
+        "--log {log:q} {params.arguments:q}"
 
 
-use rule stage as queries with:
-    """The points to track: a grid, the user's points, or those of the ground truth.
-
-    Reads frames; objects, if the grid lies on them.
-    """
+rule geometry:
+    """Solve the cameras and the depth of every shot."""
     input:
-        unpack(inputs_of("queries")),
+        frames=result("frames"),
+        meta=result("meta"),
+        objects=result("objects"),
+        own=own_files,
     output:
-        queries="<results>/{video}/queries/queries.npz",
-        annotations="<results>/{video}/queries/annotations.npz",
-        query_frames="<results>/{video}/queries/query_frames.json",
-    pathvars:
-        job="queries",
+        cameras="<results>/{video}/geometry/.{key}/geometry.npz",
+        depth="<results>/{video}/geometry/.{key}/depth.npy",
+        moving="<results>/{video}/geometry/.{key}/moving.npy",
+    conda:
+        "../envs/torch.yaml"
+    threads: jobs.threads(2)
+    resources:
+        **resources,
+    params:
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage geometry --frames {input.frames:q} --meta {input.meta:q} "
+        "--objects {input.objects:q} --output {output.cameras:q} --log {log:q} {params.arguments:q}"
+
+
+rule queries:
+    """The points to track: a grid, the user's points, or those of the ground truth."""
+    input:
+        frames=result("frames"),
+        meta=result("meta"),
+        objects=result("objects"),
+        own=own_files,
+    output:
+        queries="<results>/{video}/queries/.{key}/queries.npz",
+        annotations="<results>/{video}/queries/.{key}/annotations.npz",
+        query_frames="<results>/{video}/queries/.{key}/query_frames.json",
     localrule: True
+    conda:
+        "../envs/base.yaml"
     params:
-        **params_of("queries"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage queries --frames {input.frames:q} --meta {input.meta:q} "
+        "--objects {input.objects:q} --output {output.queries:q} --log {log:q} {params.arguments:q}"

@@ -1,108 +1,146 @@
-# What people look at: overlays, measures, one page.
+# What people look at: overlays, measures, the documented paths, and one page.
 
 
-use rule stage as overlay with:
-    """Two videos with the tracks drawn on the frames.
-
-    Reads frames and tracks.
-    """
+rule overlay:
+    """Two videos with the tracks drawn on the frames."""
     input:
-        unpack(inputs_of("overlay", besides=["meta", "tracks"])),
-        meta="<results>/{video}/frames/video.json",
-        tracks="<results>/{video}/tracks/{preset}/tracks.npz",
+        frames=result("frames"),
+        meta=result("meta"),
+        tracks=result("tracks"),
+        own=own_files,
     output:
         overlay=report(
-            "<results>/{video}/overlay/{preset}/overlay.mp4",
+            "<results>/{video}/overlay/{preset}/.{key}/overlay.mp4",
             caption="../report/overlay.rst",
             category="Overlays",
             labels={"video": "{video}", "preset": "{preset}", "kind": "tracks"},
         ),
         trails=report(
-            "<results>/{video}/overlay/{preset}/trails.mp4",
+            "<results>/{video}/overlay/{preset}/.{key}/trails.mp4",
             caption="../report/overlay.rst",
             category="Overlays",
             labels={"video": "{video}", "preset": "{preset}", "kind": "trails"},
         ),
-    pathvars:
-        job="overlay.{preset}",
     group:
-        placement.group("overlay")
+        placement.group
+    conda:
+        "../envs/base.yaml"
     resources:
-        **needs.of("overlay"),
+        **resources,
     params:
-        **params_of("overlay"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage overlay --frames {input.frames:q} --meta {input.meta:q} "
+        "--tracks {input.tracks:q} --output {output.overlay:q} --log {log:q} {params.arguments:q}"
 
 
-use rule stage as export with:
-    """The tracks in the format of another program.
-
-    Reads tracks.
-    """
+rule export:
+    """The tracks in the format of another program."""
     input:
-        unpack(inputs_of("export", besides=["tracks"])),
-        tracks="<results>/{video}/tracks/{preset}/tracks.npz",
+        tracks=result("tracks"),
+        own=own_files,
     output:
-        directory("<results>/{video}/export/{preset}/{kind}"),
-    pathvars:
-        job="export.{preset}.{kind}",
+        directory("<results>/{video}/export/{preset}/.{key}/{part}"),
     localrule: True
+    conda:
+        "../envs/base.yaml"
     params:
-        **params_of("export"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage export --tracks {input.tracks:q} --output {output:q} --log {log:q} "
+        "{params.arguments:q}"
 
 
-use rule stage as measure with:
-    """Distances, speeds and angles along the tracks.
-
-    Reads tracks.
-    """
+rule measure:
+    """Distances, speeds and angles along the tracks."""
     input:
-        unpack(inputs_of("measure", besides=["tracks"])),
-        tracks="<results>/{video}/tracks/{preset}/tracks.npz",
+        tracks=result("tracks"),
+        own=own_files,
     output:
-        "<results>/{video}/measure/{preset}/measures.csv",
-    pathvars:
-        job="measure.{preset}",
+        "<results>/{video}/measure/{preset}/.{key}/measures.csv",
     localrule: True
+    conda:
+        "../envs/base.yaml"
     params:
-        **params_of("measure"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage measure --tracks {input.tracks:q} --output {output:q} --log {log:q} "
+        "{params.arguments:q}"
 
 
-use rule stage as evaluate with:
-    """TAP-Vid's metrics against the ground truth.
-
-    Reads tracks, the ground truth from queries, and the description of the frames.
-    """
+rule evaluate:
+    """TAP-Vid's metrics against the ground truth."""
     input:
-        unpack(inputs_of("evaluate", besides=["frames", "annotations", "tracks"])),
-        frames="<results>/{video}/frames/video.json",
-        annotations="<results>/{video}/queries/annotations.npz",
-        tracks="<results>/{video}/tracks/{preset}/tracks.npz",
+        tracks=result("tracks"),
+        annotations=result("annotations"),
+        meta=result("meta"),
+        own=own_files,
     output:
         report(
-            "<results>/{video}/evaluate/{preset}/metrics.json",
+            "<results>/{video}/evaluate/{preset}/.{key}/metrics.json",
             caption="../report/metrics.rst",
             category="Metrics",
             labels={"video": "{video}", "preset": "{preset}"},
         ),
-    pathvars:
-        job="evaluate.{preset}",
     localrule: True
+    conda:
+        "../envs/base.yaml"
     params:
-        **params_of("evaluate"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage evaluate --tracks {input.tracks:q} --annotations {input.annotations:q} "
+        "--meta {input.meta:q} --output {output:q} --log {log:q} {params.arguments:q}"
+
+
+rule publish:
+    """Link the results of one video and preset to their documented paths, such as tracks/PRESET/tracks.npz."""
+    input:
+        results=jobs.unpublished,
+        others=jobs.with_published,
+    output:
+        "<results>/{video}/logs/publish.{preset}.done",
+    log:
+        "<results>/{video}/logs/publish.{preset}.log",
+    localrule: True
+    conda:
+        "../envs/base.yaml"
+    params:
+        everypoint=EVERYPOINT,
+        store=plan.store.root,
+    shell:
+        "{params.everypoint:q} stage publish --results {input.results:q} --output {output:q} --log {log:q} "
+        "--store={params.store:q} --video={wildcards.video:q}"
+
+
+# The same for one documented path, which is a target or the input of a user's rule.
+use rule publish as publish_file with:
+    output:
+        "<results>/{video}/{file}",
+    log:
+        "<results>/{video}/logs/publish/{file}.log",
+    wildcard_constraints:
+        file=documented_pattern(),
+
+
+use rule publish as publish_folder with:
+    output:
+        directory("<results>/{video}/{file}"),
+    log:
+        "<results>/{video}/logs/publish/{file}.log",
+    wildcard_constraints:
+        file="export/[^/]+/[a-z-]+|propagate/[^/.][^/]*",
 
 
 rule report:
-    """One page and one table for all videos."""
+    """One page and one table for all videos, and the tables and figures of an experiment."""
     input:
         [products_of(video, outdated=True) for video in plan.videos.entries],
-        state.report_trigger,
+        jobs.report_trigger,
     output:
         page=report(
             "<results>/report.html", caption="../report/report.rst", category="Report"
         ),
-        metrics="<results>/metrics.csv",
-        summary="<results>/report/summary.json",
-        tables=plan.tables(),
+        others=[f"<results>/{name}" for name in plan.report_files[1:]],
     log:
         "<results>/report/report.log",
     benchmark:
@@ -111,15 +149,12 @@ rule report:
     conda:
         "../envs/base.yaml"
     params:
-        **plan.report_parameters(),
-        made=plan.all_made,
-        sources=plan.streamed_sources,
-        keyed=state.keyed_report,
-    script:
-        "../scripts/stage.py"
+        everypoint=EVERYPOINT,
+        arguments=jobs.report_arguments,
+    shell:
+        "{params.everypoint:q} stage report --output {output.page:q} --log {log:q} {params.arguments:q}"
 
 
-# With keep-going Snakemake does not make the report when a video failed, but people want one of the others. So it is
-# made here, and summary.json, an output of the rule, is taken away: the rule runs again as soon as it can.
+# With keep-going Snakemake does not make the report when a video failed, but people want one of the others.
 onerror:
-    partial_report(plan)
+    write_partial_report(plan)

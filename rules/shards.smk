@@ -1,10 +1,13 @@
 # A run with shards, in place of all other rules: one job tracks many clips. See everypoint/pipeline/plan/shards/__init__.py.
 # The rules keep the names tracks and report, so the resources that a profile sets for these still apply.
 
+import json
 import re
 
+from everypoint.pipeline.plan.patches.commands import EVERYPOINT
+from everypoint.pipeline.plan.rules import job_flags
 from everypoint.pipeline.plan.weights import every_stage, packages_of
-from everypoint.pipeline.stages.framework.registry import all_stages
+from everypoint.pipeline.stages.framework.declaration import all_stages
 
 PACKAGES = packages_of(plan, every_stage(plan))
 
@@ -22,13 +25,18 @@ rule tracks:
         "<results>/logs/{preset}.{number}.log",
     conda:
         f"../envs/{PACKAGES[0].module if PACKAGES else 'torch'}.yaml"
-    threads: lambda wildcards: needs.request(wildcards).threads
+    threads: lambda wildcards: needs.demand(wildcards).threads
     resources:
-        **needs.of("tracks"),
+        **needs.resources(),
     params:
+        everypoint=EVERYPOINT,
         results=lambda wildcards: plan.results,
-    script:
-        "../scripts/shard.py"
+        arguments=lambda wildcards, threads, resources: job_flags(
+            plan, workflow, threads, resources
+        ),
+    shell:
+        "{params.everypoint:q} stage shard --results {params.results:q} --output {output:q} --log {log:q} "
+        "{params.arguments:q}"
 
 
 rule report:
@@ -43,10 +51,12 @@ rule report:
     conda:
         "../envs/base.yaml"
     params:
+        everypoint=EVERYPOINT,
         results=lambda wildcards: plan.results,
-        report=needs.report_options(),
-    script:
-        "../scripts/shard.py"
+        report=lambda wildcards: json.dumps(needs.report_options()),
+    shell:
+        "{params.everypoint:q} stage shard --results {params.results:q} --output {output:q} --log {log:q} "
+        "--report {params.report:q}"
 
 
 # The other stages run inside the rule tracks. These empty rules let --forcerun name them, as without shards.

@@ -1,136 +1,175 @@
 # From correspondences to tracks, one preset at a time.
 
 
-use rule torch_stage as window with:
-    """Fit the motion model of one temporal window of a long video, or of several short shots.
-
-    Reads frames; objects, if some are marked; optimize of another preset, with start_from.
-    """
+rule optimize:
+    """Fit the motion model of one video."""
     input:
-        unpack(inputs_of("window", besides=["meta"])),
-        meta="<results>/{video}/frames/video.json",
+        frames=result("frames"),
+        long_tracks=result("long_tracks"),
+        matches=result("matches"),
+        depth=result("depth"),
+        features=result("features"),
+        objects=result("objects"),
+        start=result("start"),
+        own=own_files,
     output:
-        temp(directory("<results>/{video}/window/{preset}/{shard}")),
-    pathvars:
-        job="window.{preset}.{shard}",
-    conda:
-        placement.environment("window")
-    threads: 1
-    resources:
-        **needs.of("window"),
-    params:
-        **params_of("window"),
-
-
-use rule torch_stage as optimize with:
-    """Fit the motion model of one video, or join those of its temporal windows.
-
-    Reads frames, and long_tracks or matches; depth, features and objects, if it uses them; optimize of another preset,
-    with start_from. Of a long video, only each window.
-    """
-    input:
-        unpack(inputs_of("optimize", besides=["meta"])),
-        meta="<results>/{video}/frames/video.json",
-    output:
-        model="<results>/{video}/optimize/{preset}/model.pt",
-        training="<results>/{video}/optimize/{preset}/train.jsonl",
-    pathvars:
-        job="optimize.{preset}",
+        model="<results>/{video}/optimize/{preset}/.{key}/model.pt",
+        training="<results>/{video}/optimize/{preset}/.{key}/train.jsonl",
     conda:
         placement.environment("optimize")
-    threads: 1
+    threads: jobs.threads(1)
     resources:
-        **needs.of("optimize"),
+        **resources,
     params:
-        **params_of("optimize"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage optimize --frames {input.frames:q} --long-tracks {input.long_tracks:q} "
+        "--matches {input.matches:q} --depth {input.depth:q} --features {input.features:q} "
+        "--objects {input.objects:q} --start {input.start:q} --output {output.model:q} --log {log:q} "
+        "{params.arguments:q}"
 
 
-use rule torch_stage as appearance with:
-    """Fit a network to the labels of one video, and find their points in every frame.
-
-    Reads frames and queries.
-    """
+rule window:
+    """Fit the motion model of one temporal window of a long video, or of several short shots."""
     input:
-        unpack(inputs_of("appearance", besides=["meta", "queries"])),
-        meta="<results>/{video}/frames/video.json",
-        queries="<results>/{video}/queries/queries.npz",
+        frames=result("frames"),
+        meta=result("meta"),
+        objects=result("objects"),
+        start=result("start"),
+        own=own_files,
     output:
-        "<results>/{video}/appearance/{preset}/peaks.npz",
-    pathvars:
-        job="appearance.{preset}",
-    threads: 1
+        temp(directory("<results>/{video}/window/{preset}/.{key}/{part}")),
+    conda:
+        placement.environment("window")
+    threads: jobs.threads(1)
     resources:
-        **needs.of("appearance"),
+        **resources,
     params:
-        **params_of("appearance"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage window --frames {input.frames:q} --meta {input.meta:q} "
+        "--objects {input.objects:q} --start {input.start:q} --output {output:q} --log {log:q} "
+        "{params.arguments:q}"
 
 
-use rule torch_stage as tracks with:
-    """Follow the queries through all frames with one preset.
-
-    Reads frames and queries; optimize, flow and features, as the preset chooses; objects, geometry and appearance, if
-    made.
-    """
+rule join:
+    """Join the models of all temporal windows."""
     input:
-        unpack(inputs_of("tracks", besides=["meta", "queries"])),
-        meta="<results>/{video}/frames/video.json",
-        queries="<results>/{video}/queries/queries.npz",
+        windows=result("windows"),
+        meta=result("meta"),
+        own=own_files,
+    output:
+        model="<results>/{video}/optimize/{preset}/.{key}-join/model.pt",
+        training="<results>/{video}/optimize/{preset}/.{key}-join/train.jsonl",
+    conda:
+        "../envs/torch.yaml"
+    resources:
+        **resources,
+    params:
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage join --windows {input.windows:q} --meta {input.meta:q} "
+        "--output {output.model:q} --log {log:q} {params.arguments:q}"
+
+
+rule appearance:
+    """Fit a network to the labels of one video, and find their points in every frame."""
+    input:
+        frames=result("frames"),
+        meta=result("meta"),
+        queries=result("queries"),
+        own=own_files,
+    output:
+        "<results>/{video}/appearance/{preset}/.{key}/peaks.npz",
+    conda:
+        "../envs/torch.yaml"
+    threads: jobs.threads(1)
+    resources:
+        **resources,
+    params:
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage appearance --frames {input.frames:q} --meta {input.meta:q} "
+        "--queries {input.queries:q} --output {output:q} --log {log:q} {params.arguments:q}"
+
+
+rule tracks:
+    """Follow the queries through all frames with one preset."""
+    input:
+        frames=result("frames"),
+        meta=result("meta"),
+        queries=result("queries"),
+        model=result("model"),
+        flow=result("flow"),
+        features=result("features"),
+        objects=result("objects"),
+        geometry=result("geometry"),
+        appearance=result("appearance"),
+        own=own_files,
     output:
         tracks=report(
-            "<results>/{video}/tracks/{preset}/tracks.npz",
+            "<results>/{video}/tracks/{preset}/.{key}/tracks.npz",
             caption="../report/tracks.rst",
             category="Tracks",
             labels={"video": "{video}", "preset": "{preset}"},
         ),
-        table="<results>/{video}/tracks/{preset}/tracks.csv",
-    pathvars:
-        job="tracks.{preset}",
+        table="<results>/{video}/tracks/{preset}/.{key}/tracks.csv",
     group:
-        placement.group("tracks")
+        placement.group
     conda:
         placement.environment("tracks")
-    threads: 4
+    threads: jobs.threads(4)
     resources:
-        **needs.of("tracks"),
+        **resources,
     params:
-        **params_of("tracks"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage tracks --frames {input.frames:q} --meta {input.meta:q} "
+        "--queries {input.queries:q} --model {input.model:q} --flow {input.flow:q} --features {input.features:q} "
+        "--objects {input.objects:q} --geometry {input.geometry:q} --appearance {input.appearance:q} "
+        "--output {output.tracks:q} --log {log:q} {params.arguments:q}"
 
 
-use rule torch_stage as pseudo_depth with:
-    """Small pictures of a model's depth, for the report.
-
-    Reads optimize.
-    """
+rule pseudo_depth:
+    """Small pictures of a model's depth, for the report."""
     input:
-        unpack(inputs_of("pseudo_depth", besides=["model"])),
-        model="<results>/{video}/optimize/{preset}/model.pt",
+        model=result("model"),
+        own=own_files,
     output:
-        "<results>/{video}/pseudo_depth/{preset}/pseudo_depth.npy",
-    pathvars:
-        job="pseudo_depth.{preset}",
+        "<results>/{video}/pseudo_depth/{preset}/.{key}/pseudo_depth.npy",
     group:
-        placement.group("pseudo_depth")
-    threads: 1
+        placement.group
+    conda:
+        "../envs/torch.yaml"
     resources:
-        **needs.of("pseudo_depth"),
+        **resources,
     params:
-        **params_of("pseudo_depth"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage pseudo_depth --model {input.model:q} --output {output:q} --log {log:q} "
+        "{params.arguments:q}"
 
 
-use rule torch_stage as propagate with:
-    """Carry the mask or paint beside a video through all its frames.
-
-    Reads frames; optimize, flow and features, as the preset chooses; objects, if some are marked.
-    """
+rule propagate:
+    """Carry the mask or paint beside a video through all its frames."""
     input:
-        unpack(inputs_of("propagate", besides=["meta"])),
-        meta="<results>/{video}/frames/video.json",
+        frames=result("frames"),
+        meta=result("meta"),
+        model=result("model"),
+        flow=result("flow"),
+        features=result("features"),
+        objects=result("objects"),
+        own=own_files,
     output:
-        directory("<results>/{video}/propagate/{preset}"),
-    pathvars:
-        job="propagate.{preset}",
-    threads: 2
+        directory("<results>/{video}/propagate/.{key}/{preset}"),
+    conda:
+        "../envs/torch.yaml"
+    threads: jobs.threads(2)
     resources:
-        **needs.of("propagate"),
+        **resources,
     params:
-        **params_of("propagate"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage propagate --frames {input.frames:q} --meta {input.meta:q} "
+        "--model {input.model:q} --flow {input.flow:q} --features {input.features:q} --objects {input.objects:q} "
+        "--output {output:q} --log {log:q} {params.arguments:q}"

@@ -12,44 +12,23 @@ import argparse
 import json
 from collections import defaultdict
 from pathlib import Path
-from types import SimpleNamespace
-from typing import Any
 
 from everypoint.config.load import read_yaml
-from everypoint.errors import EverypointError
+from everypoint.pipeline.plan.finishing import log_name
 from everypoint.pipeline.plan.make import make_plan
 from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.plan.resources.needs import Needs
-
-KEYED = ("flow", "features", "features_part", "depth", "sparse", "matches", "networks", "long_tracks")
-KEYED += ("source_tracks", "filter")
-
-
-def wildcards_of(name: str, video: str) -> tuple[str, SimpleNamespace]:
-    """The rule and the wildcards of a record such as ``flow.raft-1a2b3c.1of2``."""
-    rule, *rest = name.split(".")
-    found: dict[str, Any] = {"video": video}
-    if rest:
-        found["key" if rule in KEYED else "preset"] = rest[0]
-    if len(rest) > 1:
-        found["shard"] = rest[1]
-    return rule, SimpleNamespace(**found)
 
 
 def rows(plan: Plan, gpu: bool) -> dict[str, list[tuple[float, float, float, float]]]:
     """Of every rule: (seconds, estimated seconds, MB, estimated MB) of its jobs that belong to this configuration."""
     needs, found = Needs(plan, here=lambda: not gpu), defaultdict(list)
-    for record in sorted(Path(plan.results).glob("*/logs/*.jsonl")):
-        video = record.parent.parent.name
-        rule, wildcards = wildcards_of(record.name.removesuffix(".jsonl"), video)
-        stage = "features" if rule == "features_part" else rule
-        try:
-            cost = needs.cost(stage, wildcards)
-        except (KeyError, EverypointError):
-            continue  # of another configuration
-        measured = json.loads(record.read_text().splitlines()[-1])
-        seconds = measured["s"] if gpu else measured["cpu_time"]
-        found[rule].append((seconds, needs.seconds(stage, wildcards), measured["max_rss"], cost.megabytes))
+    steps = (step for video in plan.videos.all_parts() for step in plan.video(video).steps.values())
+    for job in (job for step in steps for job in step.jobs()):
+        if (record := Path(job.video.results, "logs", f"{log_name(job)}.jsonl")).exists():
+            measured = json.loads(record.read_text().splitlines()[-1])
+            seconds = measured["s"] if gpu else measured["cpu_time"]
+            found[job.stage.name].append((seconds, needs.seconds(job), measured["max_rss"], needs.cost(job).megabytes))
     return found
 
 

@@ -15,6 +15,9 @@ import contextlib
 import importlib
 import os
 import runpy
+import shlex
+import subprocess
+import sys
 import tempfile
 import time
 from collections.abc import Iterator
@@ -31,11 +34,9 @@ from torch.utils._pytree import tree_leaves
 from benchmarks.common.davis import CLIPS
 from benchmarks.common.runs import ROOT, add_overrides, markdown, provenance, read_overrides
 from everypoint.config.flow import Dis
-from everypoint.config.presets import load_preset
 from everypoint.correspondences.flow.raft.backend import RaftSession
-from everypoint.pipeline.plan.alone import job_of
+from everypoint.interfaces.commands import stage
 from everypoint.pipeline.plan.files import workflow_folder
-from everypoint.pipeline.plan.preset_jobs import jobs_of
 
 CLIP, CONFIG = "goat", "config.yaml"
 LOADED = ("timm", "everypoint.motion.fit", "everypoint.trackers.clip")  # before the clock starts
@@ -56,19 +57,14 @@ class DeviceClock(TorchFunctionMode):
         return result
 
 
-def jobs_in_order(preset: str, overrides: dict[str, Any]) -> Iterator[Any]:
-    """What the scripts of the clip's jobs get from Snakemake."""
-    yield job_of("frames", CONFIG, video=CLIP)
-    yield job_of("queries", CONFIG, video=CLIP)
-    for job in jobs_of(preset, load_preset(preset, overrides)):
-        wildcards = {"video": CLIP, "preset" if job.key == preset else "key": job.key}
-        made = job_of(job.stage, CONFIG, **wildcards, **{"shard": "1of1"} if job.stage == "flow" else {})
-        if made.input.get("networks"):
-            yield job_of("networks", CONFIG, **wildcards)
-        yield made
-        if job.stage == "optimize":
-            yield job_of("pseudo_depth", CONFIG, **wildcards)
-    yield job_of("overlay", CONFIG, video=CLIP, preset=preset)
+def jobs_in_order() -> Iterator[list[str]]:
+    """The words of the commands of the clip's jobs, without their logs."""
+    dry_run = ["-s", str(workflow_folder() / "Snakefile"), "--configfile", CONFIG, "--cores", "1", "-n", "-p"]
+    printed = subprocess.run([sys.executable, "-m", "snakemake", *dry_run], capture_output=True, text=True, check=True)
+    for line in printed.stdout.splitlines():
+        words = shlex.split(line.partition(" everypoint stage ")[2])
+        if words and words[0] not in ("publish", "report"):
+            yield words[: words.index("--log")] + words[words.index("--log") + 2 :]
 
 
 def mock_raft(clock: DeviceClock) -> contextlib.AbstractContextManager[Any]:
@@ -84,19 +80,18 @@ def mock_raft(clock: DeviceClock) -> contextlib.AbstractContextManager[Any]:
     return mock.patch.object(RaftSession, "_call", flows_of)
 
 
-def measure(job: Any, *, with_raft: bool) -> list[float]:
+def measure(words: list[str], *, with_raft: bool) -> list[float]:
     """Run a job on one thread. Returns the seconds of host and mock device, the calls on that, and the waits."""
-    job.alone, job.threads = True, 1
     device = DeviceClock()
     with contextlib.ExitStack() as mocks:
         waits = {}
         if not with_raft:
             mocks.enter_context(mock_raft(device))
-        if job.resources.get("gpu"):
+        if "--gpus=1" in words:
             waits = mocks.enter_context(fake_cuda())
             mocks.enter_context(device)
         start = sum(os.times()[:4])  # with ffmpeg
-        runpy.run_path(str(workflow_folder() / "scripts/stage.py"), {"snakemake": job})
+        stage.main(words)
         seconds = sum(os.times()[:4]) - start
     return [seconds - device.seconds, device.seconds, device.calls, sum(waits.values())]
 
@@ -123,9 +118,9 @@ def main() -> None:
     measured = []
     with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
         Path(CONFIG).write_text(yaml.safe_dump(config | {"frames": {"max_frames": asked.frames}}))
-        for job in jobs_in_order(asked.preset, overrides):
-            measured.append([job.rule, *measure(job, with_raft=not asked.mock_raft)])
-            if job.rule == asked.until:
+        for words in jobs_in_order():
+            measured.append([words[0], *measure(words, with_raft=not asked.mock_raft)])
+            if words[0] == asked.until:
                 break
     measured.append(["all", *map(sum, list(zip(*measured, strict=True))[1:])])
     rows = [[rule, f"{host:.2f}", f"{mock:.1f}", str(calls), str(waits)] for rule, host, mock, calls, waits in measured]

@@ -88,13 +88,13 @@ def write_first_order(folder: Path, keys: dict) -> None:
     """The order of shard 0, as the driver writes it. Its clips are all in the first folder."""
     places = {"videos": str(folder / "videos" / "000"), "results": str(folder / "results")}
     plan, name = plan_shards(plan_without_videos(keys | places, "benchmark").config, "benchmark"), keys["methods"][0]
-    request = Estimator(plan, here=lambda: False).request(name, 0)
-    order = Order(name, 0, keys, plan.policies[name], request, plan.pending[name, 0].tasks)
+    demand = Estimator(plan, here=lambda: False).demand(name, 0)
+    order = Order(name, 0, keys, plan.policies[name], demand, plan.pending[name, 0].tasks)
     order.save(folder / "results" / ".work" / "run" / f"{name}.00000.json")
 
 
 def planning(folder: Path, count: int, method: str) -> dict[str, str]:
-    """A dry run, and what the Snakemake of a cluster job does before its script starts."""
+    """A dry run, and what the Snakemake of a cluster job does before its command starts."""
     make_clips(folder, count, keys := {"methods": [method], "shards": {"size": SIZE}})
     dry = measured([*SNAKEMAKE, "--cores", "2", "--dry-run"], folder)
     write_first_order(folder, keys)

@@ -14,7 +14,7 @@ from everypoint.config.pips_training import PipsTrainingConfig, PipsTrainOptions
 from everypoint.errors import ends_with_a_sentence
 from everypoint.pipeline.jobs import costs, devices
 from everypoint.pipeline.plan.driver import check_folder
-from everypoint.pipeline.plan.plan import expanded, runtime_of
+from everypoint.pipeline.plan.plan import expanded
 
 TRAININGS = ("train", "finetune")
 TESTS = ("tapvid", "crohd", "odyssey")
@@ -37,7 +37,9 @@ class TrainingPlan:
     def runtime(self) -> dict[str, Any]:
         """Options that jobs need but results do not depend on; they go into Snakemake's config."""
         rules = {"train": self.config.train, "finetune": self.config.finetune, "measure": self.config.test}
-        return runtime_of(self.config) | {"options": {rule: options.runtime() for rule, options in rules.items()}}
+        config = self.config
+        shared = {"device": config.device, "per_gpu": config.jobs.per_gpu, "assets": expanded(config.assets)}
+        return shared | {"options": {rule: options.runtime() for rule, options in rules.items()}}
 
     # -------------------------------------------------------------------------------------------- export
 

@@ -1,6 +1,6 @@
 """Every rule: its function of everypoint/pips_training/stages."""
 
-from everypoint.pipeline.jobs import job
+from everypoint.pips_training.scripts import run_script
 from everypoint.pips_training.stages import export as pips_export
 from everypoint.pips_training.stages import measure as pips_test
 from everypoint.pips_training.stages import train as pips_train
@@ -15,6 +15,4 @@ STAGES = {
     "test": pips_test.summary,
 }
 if __name__ == "__main__":  # workers that are not forked import this file, without the name snakemake
-    stage = STAGES[snakemake.rule]
-    runtime = snakemake.config["runtime"]["options"].get(snakemake.rule, {})
-    job.run(snakemake, stage, **job.arguments_of(snakemake, stage, runtime))
+    run_script(snakemake, STAGES[snakemake.rule])

@@ -107,7 +107,7 @@ def script_of(folder, job: str) -> int:
     """The process of the stage that a job runs."""
     lines = dict(commands())
     step = folder.cluster.steps(job)["0"]
-    (script,) = [pid for pid in descendants(step) if ".snakemake/scripts/" in lines.get(pid, "")]
+    (script,) = [pid for pid in descendants(step) if " -m everypoint stage " in lines.get(pid, "")]
     return script
 
 

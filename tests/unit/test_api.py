@@ -27,6 +27,7 @@ from everypoint.pipeline.stages import frames as frames_stage
 from everypoint.pipeline.stages import queries as queries_stage
 from everypoint.pipeline.stages import tracks as tracks_stage
 from tests.shared import cached
+from tests.stages import call
 from tests.unit.correspondences.flow.scenes import shifted_texture
 from tests.unit.trackers.quick.short_steps import shorten_steps
 
@@ -59,19 +60,19 @@ def test_tracks_equal_those_of_the_workflow_byte_for_byte(video, tmp_path):
     """The stages frames, queries and tracks, called as their jobs call them, with the default preset."""
     entry = Entry("clip", "images", video)
     frames, queries, made = (str(tmp_path / name / "a.npz") for name in ("frames", "queries", "tracks"))
-    frames_stage.run(entry=entry, options={"start": 1, "max_side": 48}, output=frames)
-    queries_stage.run(entry=entry, options={"grid": 3}, evaluate={}, frames=frames, output=queries)
-    tracks_stage.run(
+    call(frames_stage, entry=entry, options={"start": 1, "max_side": 48}, output=frames)
+    call(queries_stage, entry=entry, options={"grid": 3}, evaluate={}, frames=frames, output=queries)
+    call(
+        tracks_stage,
         frames=frames,
         queries=str(tmp_path / "queries" / "queries.npz"),
-        options=load_preset("quick").model_dump(),
+        options=load_preset("quick"),
         preset="quick",
         seed=0,
         output=made,
-        table=str(tmp_path / "tracks.csv"),
         device="cpu",
         threads=1,
-        original=entry,
+        entry=entry,
     )
     found = everypoint.track(video, grid=3, start=1, max_side=48)
     found.save(tmp_path / "mine.npz")

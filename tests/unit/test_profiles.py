@@ -41,13 +41,13 @@ def test_tries_are_counted_in_the_profile_alone(slurm):
 
 def test_no_array_or_group_spans_several_videos(slurm):
     assert not any("array" in key or "group" in key for key in slurm)
-    assert all(text.count("group:") == text.count("placement.group(") for text in RULES.values())
+    assert all(text.count("group:") == text.count("placement.group") for text in RULES.values())
 
 
 def test_every_submitted_rule_states_its_need_of_gpus():
     """Otherwise a profile's ``gres`` would give it one."""
     sized = [text for text in RULES.values() if "resources:" in text]
-    assert all(re.search(r"needs\.of\(|gpus_of\(|NEEDED_GPUS", text) for text in sized)
+    assert all(re.search(r"\*\*resources|needs\.of\(|gpus_of\(|NEEDED_GPUS", text) for text in sized)
 
 
 def test_the_commented_kinds_of_gpu_are_default_resources():

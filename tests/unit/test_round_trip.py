@@ -16,6 +16,7 @@ from everypoint.applications.segmentation.views import CERTAIN, packed
 from everypoint.data.video.sources.discover import only_entry
 from everypoint.pipeline.stages import frames as frames_stage
 from everypoint.pipeline.stages.applications import overlay as overlay_stage
+from tests.stages import call
 from tests.unit.data.video.clips import encode, run
 from tests.unit.data.video.player import play
 
@@ -160,10 +161,9 @@ def test_stabilised_video(source, tmp_path):
 
 
 def test_overlays_of_the_workflow(source, tmp_path):
-    frames_stage.run(entry=source.entry, options=source.options, output=(frames := str(tmp_path / "frames.npy")))
+    call(frames_stage, entry=source.entry, options=source.options, output=(frames := str(tmp_path / "frames.npy")))
     source.tracks.save(tracks := str(tmp_path / "tracks.npz"))
-    files = {name: str(tmp_path / f"{name}.mp4") for name in ("overlay", "trails")}
-    overlay_stage.run(tracks=tracks, options={}, frames=frames, entry=source.entry, **files)
+    call(overlay_stage, tracks=tracks, options={}, frames=frames, entry=source.entry, output=tmp_path / "overlay.mp4")
     check(tmp_path / "overlay.mp4", source, resized=True)
     check(tmp_path / "trails.mp4", source, resized=True, sound=False, colours=False)  # dimmed on purpose
 

@@ -7,6 +7,7 @@ import functools
 import hashlib
 import os
 import re
+import shlex
 import signal
 import subprocess
 import sys
@@ -23,7 +24,8 @@ from everypoint.base.artifacts import atomic
 from everypoint.data.scenes.presets import preset
 from everypoint.data.scenes.render import render
 from everypoint.data.scenes.truth import annotations
-from tests.workflow.zygote import REAL_JOBS, forking_python
+from everypoint.pipeline.stages.framework.command import RESTORING
+from tests.workflow.zygote import PRELUDE, REAL_JOBS, forking_python
 
 ROOT = Path(__file__).resolve().parents[2]
 SIZE = (64, 96)
@@ -72,14 +74,27 @@ class Run:
 
     @property
     def jobs(self) -> list[str]:
-        """``rule``, or ``rule video ...`` with the values of its wildcards, sorted; without the target rule."""
-        found = []
+        """``rule``, or ``rule video ...`` with its other wildcards but the key, sorted.
+
+        A job that only copies from the store is called ``restore_rule``. Those that publish and the target are omitted.
+        """
+        found, copied = (
+            [],
+            {words[words.index("--log") + 1] for words in self.commands if f"--why={RESTORING}" in words},
+        )
         for line in self.output.splitlines():
             if match := STARTED.match(line):
                 found.append(match[1])
+            elif line.removeprefix("    log: ") in copied:
+                found[-1] = f"restore_{found[-1]}"
             elif (match := WILDCARDS.match(line)) and found:
-                found[-1] += " " + " ".join(part.split("=")[1] for part in match[1].split(", "))
-        return sorted(job for job in found if job != "all")
+                found[-1] += "".join(f" {of.split('=')[1]}" for of in match[1].split(", ") if not of.startswith("key="))
+        return sorted(job for job in found if job != "all" and "publish" not in job.split()[0])
+
+    @property
+    def commands(self) -> list[list[str]]:
+        """The words of the commands that it has printed."""
+        return [shlex.split(found) for found in re.findall(r"^Shell command: (.* -m everypoint .*)", self.output, re.M)]
 
     @property
     def rules(self) -> list[str]:
@@ -89,7 +104,7 @@ class Run:
 class Workflow:
     """A folder with videos, a configuration and results."""
 
-    snakefile, defaults, forks = ROOT / "Snakefile", TINY, True  # forks: see zygote.py
+    snakefile, defaults, forks, prelude = ROOT / "Snakefile", TINY, True, ""  # see zygote.py for the last two
 
     def __init__(self, folder: Path, **config: Any) -> None:
         self.folder, self.videos, self.results = folder, folder / "videos", folder / "results"
@@ -102,7 +117,7 @@ class Workflow:
 
     def arguments(self, *extra: str) -> list[str]:
         """The working directory is the folder of this run; Snakefile, scripts and profile are the checkout's."""
-        start = ["-s", str(self.snakefile), "--configfile", "my.yaml", "--cores", "2"]
+        start = ["-s", str(self.snakefile), "--configfile", "my.yaml", "--cores", "2", "-p"]
         # arrays are tiny here: two threads would wait for each other, two jobs do not
         return [*start, "--set-threads", *(f"{rule}=1" for rule in THREADED), *extra]
 
@@ -116,7 +131,7 @@ class Workflow:
             return subprocess.Popen(
                 [forking_python(), "-m", "snakemake", *self.arguments(*extra)],
                 cwd=self.folder,
-                env={**os.environ, **(environment or {}), REAL_JOBS: "" if self.forks else "1"},
+                env={**os.environ, **(environment or {}), REAL_JOBS: "" if self.forks else "1", PRELUDE: self.prelude},
                 stdin=subprocess.DEVNULL,
                 stdout=file,
                 stderr=subprocess.STDOUT,
@@ -139,6 +154,11 @@ class Workflow:
         run = self.run(*extra, **options)
         assert run.code == 0, f"{run.output}\n{self.logs()}"
         return run
+
+    def update(self, *stages: str) -> None:
+        """From here on, these stages have a new version."""
+        module = "__import__('sys').modules['everypoint.pipeline.stages.{}']"
+        self.prelude += "".join(f"{module.format(stage)}.VERSION += 1\n" for stage in stages)
 
     def logs(self) -> str:
         return "\n".join(map(log_text, sorted(self.results.rglob("*.log"))))

@@ -4,25 +4,22 @@ Run as a script in the folder of the workflow. ``full`` makes every write fail, 
 full disk. ``SIGTERM`` or another signal arrives while the job writes its first result; ``preempted`` is SIGTERM in a
 job of SLURM. Results are deleted first, so later jobs must not need them.
 
-stdin: JSON, [how, rule, wildcards] per job. stdout: JSON, one answer per job.
+stdin: JSON, [how, words of its command] per job. stdout: JSON, one answer per job.
 """
 
 from __future__ import annotations
 
-import functools
 import json
 import os
 import resource
-import runpy
 import shutil
 import signal
 import sys
 from pathlib import Path
 from typing import Any
 
+from everypoint.__main__ import main
 from everypoint.base.host import system
-from everypoint.pipeline.plan import alone
-from everypoint.pipeline.plan.files import workflow_folder
 
 
 def disturb(how: str, outputs: list[str]) -> None:
@@ -43,10 +40,9 @@ def disturb(how: str, outputs: list[str]) -> None:
     system.os = type("os", (), {**vars(os), "fsync": staticmethod(interrupted)})
 
 
-def ended(how: str, rule: str, wildcards: dict[str, str]) -> dict[str, Any]:
+def ended(how: str, words: list[str]) -> dict[str, Any]:
     """The exit code of a job, what it printed, and which results it left."""
-    job = alone.job_of(rule, "my.yaml", **wildcards)
-    outputs = [str(path) for path in job.output]
+    outputs = [words[words.index("--output") + 1]]
     shutil.rmtree("results/.store", ignore_errors=True)  # the job would only copy its result from there
     for path in outputs:
         shutil.rmtree(path) if os.path.isdir(path) else Path(path).unlink(missing_ok=True)
@@ -57,7 +53,7 @@ def ended(how: str, rule: str, wildcards: dict[str, str]) -> dict[str, Any]:
         code = 0
         try:
             disturb(how, outputs)
-            runpy.run_path(str(workflow_folder() / "scripts" / "stage.py"), {"snakemake": job})
+            code = main(words[words.index("stage") :])
         except SystemExit as end:
             code = end.code
         except BaseException as error:  # noqa: BLE001 - told to the test
@@ -70,9 +66,8 @@ def ended(how: str, rule: str, wildcards: dict[str, str]) -> dict[str, Any]:
     with os.fdopen(read) as stream:
         printed = stream.read()
     code = os.waitstatus_to_exitcode(os.waitpid(process, 0)[1])
-    return {"rule": rule, "code": code, "printed": printed, "left": [path for path in outputs if os.path.exists(path)]}
+    return {"code": code, "printed": printed, "left": [path for path in outputs if os.path.exists(path)]}
 
 
 if __name__ == "__main__":
-    alone._loaded = functools.cache(alone._loaded)
     print(json.dumps([ended(*job) for job in json.load(sys.stdin)]))  # noqa: T201

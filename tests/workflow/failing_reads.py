@@ -31,13 +31,3 @@ def fail_reads(failing, patch=setattr):
     patch(io, "open", builtins.open)
     if parquet := sys.modules.get("pyarrow.parquet"):
         patch(parquet, "ParquetFile", disturbed(parquet.ParquetFile))
-
-
-def fail_reads_of_jobs(failing):
-    """Call this in a Snakefile: every job then starts with :func:`fail_reads`."""
-    from snakemake.script import PythonScript
-
-    preamble = PythonScript.get_preamble
-    PythonScript.get_preamble = lambda script: (
-        f"{preamble(script)}\nimport {__name__}\n{__name__}.fail_reads({failing})\n"
-    )

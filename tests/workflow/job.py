@@ -9,7 +9,8 @@ import sys
 FORKED = "snakemake", "everypoint", "everypoint.pipeline.jobs.forkserver"  # the modules that a fork may run
 
 address, *argv = sys.argv[1:]
-if argv[0].startswith("-") and not (argv[0] == "-m" and argv[1] in FORKED):
+words = argv[argv[0] == "-P" :]
+if words[0].startswith("-") and not (words[0] == "-m" and words[1] in FORKED):
     os.execv(sys.executable, [sys.executable, *argv])
 call = json.dumps({"argv": argv, "cwd": os.getcwd(), "environment": dict(os.environ)}).encode()
 with socket.socket(socket.AF_UNIX) as connection:

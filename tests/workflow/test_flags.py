@@ -12,10 +12,10 @@ pytestmark = pytest.mark.slow
 FEWER_FRAMES = "--config", "frames={max_frames: 3}"
 
 
-def test_a_job_refuses_outdated_inputs_that_a_flag_has_left(work):
-    (flow,) = work.results.glob("clip/flow/*/1of1")
-    run = work.run("--allowed-rules", "flow", *FEWER_FRAMES, "--", str(flow.relative_to(work.folder)))
-    assert "results/clip/frames is outdated" in run.output
+def test_no_flag_lets_a_job_read_outdated_inputs(work):
+    (flow,) = re.findall(r"output: (\S+/1of1)", work.finished("-n", *FEWER_FRAMES).output)
+    run = work.run("--allowed-rules", "flow", *FEWER_FRAMES, "--", flow)
+    assert "Missing input files for rule flow" in run.output
     assert not expensive(work.finished("-n"))
 
 
@@ -49,7 +49,7 @@ def test_deleted_output_is_not_counted_and_its_model_is_restored(work):
         ("--cache optimize", None),
         ("--immediate-submit --notemp", None),
         ("--touch", None),
-        ("--archive all.tar", None),
+        ("--generate-unit-tests tests", None),
         ("--delete-all-output", 2),
         ("--touch", 2),
         ("--until frames", 2),

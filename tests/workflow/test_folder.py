@@ -62,7 +62,7 @@ def test_the_report_shows_every_video(workflow):
 def test_every_job_has_its_log_and_benchmark(workflow):
     logs = {path.name for path in (workflow.results / "scene" / "logs").glob("*.log")}
     rules = {name.split(".")[0] for name in logs}
-    assert rules == {"frames", "queries", "tracks", "overlay", "evaluate"}
+    assert rules == {"frames", "queries", "tracks", "overlay", "evaluate", "publish"}
     for name in logs:
         record = json.loads((workflow.results / "scene" / "logs" / name.replace(".log", ".jsonl")).read_text())
         assert record["s"] >= 0
@@ -118,16 +118,6 @@ def test_a_changed_key_runs_what_depends_on_it(workflow, change, rules):
     assert set(run.rules) == rules
     if "per_video" in change:
         assert all("small" in job for job in run.jobs if job != "report")
-
-
-def test_a_comment_in_a_script_redoes_nothing(workflow):
-    script = ROOT / "scripts" / "stage.py"
-    before = script.stat()
-    os.utime(script)  # what an editor does to it; its content is no parameter of any job
-    try:
-        assert workflow.finished("-n").jobs == []
-    finally:
-        os.utime(script, ns=(before.st_atime_ns, before.st_mtime_ns))
 
 
 @pytest.mark.slow

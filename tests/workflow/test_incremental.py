@@ -67,13 +67,11 @@ def test_a_key_runs_what_depends_on_it(workflow, change, rules, preset):
 
 def updated(workflow, stage: str, *extra: str) -> Run:
     """A dry run of a release in which a stage has a new version."""
-    wrapper = workflow.folder / "raised.smk"
-    wrapper.write_text(
-        "from everypoint.pipeline.stages.framework.declaration import stage_module\n\n"
-        f"stage_module({stage!r}).VERSION += 1\n\n\n"
-        f"include: {str(ROOT / 'Snakefile')!r}\n"
-    )
-    return workflow.finished("-n", *extra, "-s", str(wrapper), "all")
+    try:
+        workflow.update(stage)
+        return workflow.finished("-n", *extra)
+    finally:
+        workflow.prelude = ""
 
 
 def test_a_raised_version_runs_that_stage_and_what_follows(workflow):
@@ -118,9 +116,11 @@ def only(folder: Path, pattern: str) -> Path:
     [
         ("flow/*/1of1", []),
         ("frames/frames.npy", []),
-        ("optimize/motion-model/train.jsonl", ["report", "restore_optimize"]),
-        ("tracks/motion-model/tracks.csv", ["report", "restore_tracks"]),
-        ("evaluate/motion-model/metrics.json", ["evaluate", "report"]),
+        ("optimize/motion-model/train.jsonl", ["report"]),
+        ("tracks/motion-model/tracks.csv", ["report"]),
+        ("optimize/motion-model", ["report", "restore_optimize"]),
+        ("tracks/motion-model", ["report", "restore_tracks"]),
+        ("evaluate/motion-model", ["evaluate", "report"]),
     ],
 )
 def test_a_deleted_result_comes_back_if_the_report_shows_it(workflow, result, rules):

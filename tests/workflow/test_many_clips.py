@@ -118,7 +118,7 @@ def test_a_run_without_shards_opens_as_the_same_data_set(per_video, preset):
 def test_tracks_outlive_their_deleted_frames_and_queries(per_video):
     for stage in ("frames", "queries", "long_tracks", "logs"):
         shutil.rmtree(per_video.results / "scene" / stage)
-    assert per_video.finished().rules == ["frames", "report"]
+    assert per_video.finished().rules == ["frames", "queries", "report"]
     assert not per_video.finished("-n").jobs
     changed = per_video.finished("-n", "--config", "evaluate={query_stride: 2}").jobs
     assert {"queries scene", "tracks scene quick", f"tracks scene {MODEL}"} <= set(changed)

@@ -50,9 +50,11 @@ def test_renamed_rules_run_beside_foreign_ones_that_have_our_names(workflow):
     null = "--config", "everypoint={frames: {max_side: null}}"
     ours = ["frames", "long_tracks", "optimize", "queries", "report", "shots", "tracks"]
     assert workflow.finished(*null).rules == [*(f"ep_{rule}" for rule in ours), "frames"]
-    for name in ("long_tracks.npz", "tracks.npz"):
-        next(workflow.folder.rglob(name)).unlink()
-    assert workflow.finished("-n", "ep_all", *null).rules == ["ep_all", "ep_report", "ep_restore_tracks"]
+    for path in [
+        path for name in ("long_tracks.npz", "tracks.npz") for path in workflow.folder.glob(f"tracked/s*/**/{name}")
+    ]:
+        path.unlink()
+    assert workflow.finished("-n", "ep_all", *null).rules == ["ep_all", "ep_report", "restore_ep_tracks"]
 
 
 @pytest.mark.parametrize(

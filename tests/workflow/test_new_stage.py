@@ -1,60 +1,53 @@
-"""A stage that is added with one module and one rule runs per video, in a shard and from Python."""
+"""A stage that is added with a module, a line of the chain and a rule runs per video, in a shard and from Python."""
 
 import os
 import shutil
 import subprocess
 import sys
+from pathlib import Path
 
 import numpy as np
 import pyarrow.parquet as pq
 import pytest
 
 import everypoint
+from everypoint.pipeline.stages import chain
 from tests.workflow.conftest import ROOT, add_scene
 
 MODULE = '''"""Stage travel: how far each point travels, in the unit of NAME.scale beside the video."""
+
+from pathlib import Path
 
 import numpy as np
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.stored_tracks import load_tracks
-from everypoint.pipeline.stages.framework.declaration import Frames, Stage
+from everypoint.pipeline.stages.framework.declaration import Stage, UserFile
 
 VERSION = 1
 
 
-def run(*, tracks, scale, output):
+def run(*, tracks: Path, scale: UserFile, output: Path) -> None:
     pixels = np.linalg.norm(np.diff(load_tracks(tracks).xy, axis=0), axis=-1).sum(axis=0)
     atomic.save_npz(output, distance=float(scale.read_text()) * pixels)
 
 
-def _scale(step):
-    return step.entry.path.with_suffix(".scale")
-
-
-STAGE = Stage(
-    __name__,
-    per="preset",
-    frames=Frames.NONE,
-    inputs={"tracks": "tracks"},
-    outputs={"travel": "travel.npz"},
-    files=lambda step: [_scale(step)],
-    arguments={"scale": _scale},
-    table=atomic.load_npz,
-)
+STAGE = Stage(__name__, per="preset", outputs=("travel.npz",), table=atomic.load_npz)
 '''
+LAST_STEP = "        yield tracks\n"
+STEP = """        yield self._step("travel", name, tracks=tracks, scale=entry.path.with_suffix(".scale"))\n"""
 RULE = """
-use rule stage as travel with:
+rule travel:
     input:
-        unpack(inputs_of("travel")),
+        tracks=result("tracks"),
+        own=own_files,
     output:
-        "<results>/{video}/travel/{preset}/travel.npz",
-    pathvars:
-        job="travel.{preset}",
-    resources:
-        **needs.of("travel"),
+        "<results>/{video}/travel/{preset}/.{key}/travel.npz",
     params:
-        **params_of("travel"),
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage travel --tracks {input.tracks:q} --output {output:q} --log {log:q} "
+        "{params.arguments:q}"
 """
 PYTHON = """
 from everypoint.pipeline.plan.in_process import run_stage
@@ -63,13 +56,14 @@ print(run_stage("travel", "videos/clip", "own", methods=["draft"], queries={"gri
 
 
 @pytest.mark.slow
-def test_one_module_and_one_rule(workspace):
+def test_a_module_a_step_and_a_rule(workspace):
     work = workspace(methods=["draft"], overrides={})
     add_scene(work.videos, "clip", frames=3, truth=False)
     (added := work.folder / "added").mkdir()  # whose modules count as those of everypoint/pipeline/stages
     (added / "travel.py").write_text(MODULE)
+    (added / "chain.py").write_text(Path(chain.__file__).read_text().replace(LAST_STEP, LAST_STEP + STEP))
     (added / "sitecustomize.py").write_text(
-        f"import everypoint.pipeline.stages as s\ns.__path__.append({str(added)!r})"
+        f"import everypoint.pipeline.stages as s\ns.__path__.insert(0, {str(added)!r})"
     )
     for name in ("rules", "scripts", "envs", "report", "profiles"):
         shutil.copytree(ROOT / name, added / name)

@@ -1,9 +1,6 @@
 """Jobs on unfriendly nodes, with another Python than the driver's, and with the signals of a default SLURM."""
 
-import ast
-import io
 import os
-import pickle
 import signal
 import subprocess
 import sys
@@ -12,7 +9,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from everypoint.pipeline.plan.cluster.signals import terminate_script
+from everypoint.pipeline.plan.cluster.signals import terminate_command
 from tests.fakes.slurm import install
 from tests.workflow.conftest import ROOT, add_scene, kill
 
@@ -44,26 +41,8 @@ def work(workspace):
     return found
 
 
-class ModuleLister(pickle.Unpickler):
-    """Notes the packages whose classes and functions a pickle names."""
-
-    def __init__(self, data, packages):
-        super().__init__(io.BytesIO(data))
-        self.packages = packages
-
-    def find_class(self, module, name):
-        self.packages.add(module.partition(".")[0])
-        return super().find_class(module, name)
-
-
-def test_a_run_needs_no_home_and_its_scripts_name_no_class_of_one_version_of_python(work):
-    work.finished("--skip-script-cleanup", environment=NO_HOME)
-    packages = set()
-    for script in work.folder.glob(".snakemake/scripts/*.py"):
-        for node in ast.walk(ast.parse(script.read_text())):
-            if isinstance(node, ast.Call) and ast.unparse(node.func) == "pickle.loads":
-                ModuleLister(node.args[0].value, packages).load()
-    assert packages - {"builtins", "collections", "pkgutil"} == {"everypoint", "snakemake"}
+def test_a_run_needs_no_home(work):
+    work.finished(environment=NO_HOME)
 
 
 def test_a_job_whose_python_cannot_start_is_explained_by_its_output(work, tmp_path):
@@ -115,13 +94,13 @@ def test_a_signal_to_snakemake_alone_stops_its_job(work, tmp_path, number, no_fo
 
 def test_only_the_python_of_a_script_is_signalled_and_not_its_shell_its_helpers_or_its_forks(tmp_path):
     (script := tmp_path / "job.py").write_text(FORKING_SCRIPT)
-    assert not terminate_script(str(script))
+    assert not terminate_command([str(script)])
     command = f'sleep 300 & {sys.executable} {script}; echo "ended with $?"; wait'
     with subprocess.Popen(command, shell=True, stdout=subprocess.PIPE, text=True, process_group=0) as shell:
         try:
             assert shell.stdout.readline() == "forked\n"
             before = psutil.Process(shell.pid).children(recursive=True)
-            assert terminate_script(str(script))
+            assert terminate_command([str(script)])
             assert shell.stdout.readline() == f"ended with {128 + signal.SIGTERM}\n"
             alive = [one for one in before if one.is_running() and one.status() != psutil.STATUS_ZOMBIE]
             assert sorted(Path(one.cmdline()[-1]).name for one in alive) == ["300", "job.py"]

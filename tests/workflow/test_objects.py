@@ -1,4 +1,4 @@
-"""Objects that are marked beside a video are segmented by a cached stage, on which no model depends."""
+"""Objects that are marked beside a video are segmented by a stage of their own."""
 
 import numpy as np
 import pytest
@@ -7,7 +7,7 @@ from PIL import Image
 from everypoint.base.artifacts.stored_tracks import load_tracks
 from tests.unit.applications.segmentation.made import BALL, car, scene, tiny
 from tests.unit.motion.inputs.long_tracks import made
-from tests.workflow.conftest import add_mp4, sha256
+from tests.workflow.conftest import add_mp4
 
 
 @pytest.mark.slow
@@ -31,15 +31,11 @@ def test_objects_beside_a_video(workspace, tmp_path_factory):
     assert 'src="./clip/objects/masks/video.mp4"' in (folder.results / "report.html").read_text()
     assert (results / "cutout" / "video.webm").is_file()
     assert all(tracks.objects)
-    stored = {path: (sha256(path), path.stat().st_mtime_ns) for path in results.glob("stored/*")}
 
     marks.unlink()
     rules = set(folder.finished().rules)
     assert {"objects", "queries", "optimize", "tracks"} <= rules  # the objects are the model's first layers
     assert not rules & {"frames", "long_tracks"}
-    left = {path: (sha256(path), path.stat().st_mtime_ns) for path in results.glob("stored/*")}
-    assert (len(stored), len(left)) == (3, 2)
-    assert left.items() <= stored.items()
     assert not (results / "matte-3").exists()
     tracks = load_tracks(folder.tracks("clip", "motion-model"))
     x, y = tracks.queries[:, 1:].astype(int).T

@@ -15,7 +15,7 @@ import cv2
 import pytest
 
 from everypoint.base.artifacts import atomic
-from tests.workflow.conftest import ROOT, STARTED, WILDCARDS, Run, Workflow, frames_of, sha256, truth_of
+from tests.workflow.conftest import ROOT, Workflow, frames_of, sha256, truth_of
 from tests.workflow.zygote import forking_python
 
 pytestmark = pytest.mark.slow
@@ -36,18 +36,7 @@ def workflow(workspace):
     return folder
 
 
-def jobs_of(run: Run) -> list[tuple[str, dict[str, str]]]:
-    """Rule and wildcards of every job, the last one first."""
-    found: list[tuple[str, dict[str, str]]] = []
-    for line in run.output.splitlines():
-        if match := STARTED.match(line):
-            found.insert(0, (match[1], {}))
-        elif match := WILDCARDS.match(line):
-            found[0][1].update(part.split("=") for part in match[1].split(", "))
-    return [job for job in found if job[0] != "all"]
-
-
-def disturbed(workflow: Workflow, jobs: list[tuple[str, str, dict[str, str]]]) -> list[dict]:
+def disturbed(workflow: Workflow, jobs: list[tuple[str, list[str]]]) -> list[dict]:
     """How jobs end that are disturbed; see disturbed.py."""
     done = subprocess.run(
         [forking_python(), Path(__file__).with_name("disturbed.py")], cwd=workflow.folder, input=json.dumps(jobs),
@@ -81,16 +70,16 @@ def test_a_damaged_file_is_made_again(workflow):
 
 def test_a_full_disk_and_signals_leave_no_half_written_result(workflow):
     """Every stage meets the full disk; signals meet those that have nothing to save. Then the same command finishes."""
-    jobs = jobs_of(workflow.first)
-    assert len(jobs) == 11
+    jobs = [(words[words.index("stage") + 1], words) for words in reversed(workflow.first.commands)]
+    assert len(jobs) == 12
     signals = {"SIGTERM": -15, "SIGUSR1": -10, "preempted": 75}
     asked = []
-    for rule, wildcards in jobs:
-        asked += [(how, rule, wildcards) for how in signals if rule in ("tracks", "overlay")]
-        asked.append(("full", rule, wildcards))
-    for (how, rule, _), ended in zip(asked, disturbed(workflow, asked), strict=True):
+    for rule, words in jobs:
+        asked += [(how, rule, words) for how in signals if rule in ("tracks", "overlay")]
+        asked += [("full", rule, words)] * (rule != "publish")  # whose links take no space
+    for (how, rule, _), ended in zip(asked, disturbed(workflow, [of[::2] for of in asked]), strict=True):
         assert ended["code"] == signals.get(how, 1), (how, rule, ended)
-        assert [Path(path).name for path in ended["left"]] in ([], ["train.jsonl"]), (how, rule)  # a log, not a result
+        assert not ended["left"], (how, rule)
         assert "Traceback" not in ended["printed"], (how, rule)
         if how == "full":
             assert re.search("cannot write .*(free space or raise the quota|check the disk)", ended["printed"]), rule

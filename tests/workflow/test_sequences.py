@@ -260,14 +260,12 @@ class PerVideo:
 
     def run(self, keys, trouble, chance):
         work = Workflow(Path.cwd(), **self.keys | keys)
-        lines = ["from everypoint.pipeline.stages import optimize", f"optimize.VERSION += {self._upgrades}"]
+        work.update(*["optimize"] * self._upgrades)
         if trouble == "read error":
             failing = range(first := chance.randrange(8), first + chance.choice([1, 30]))
-            function = chance.choice(["fail_reads", "fail_reads_of_jobs", "fail_reads_of_jobs"])
-            lines += [f"from tests.workflow.failing_reads import {function}", f"{function}({failing})"]
-        lines += [f"include: {str(ROOT / 'Snakefile')!r}", "workflow.default_target = 'all'", ""]
-        work.snakefile = Path("changed.smk")
-        work.snakefile.write_text("\n".join(lines))
+            process = chance.choice(["snakemake", "forkserver", "forkserver"])  # the driver, or every job
+            work.prelude += "import sys\nfrom tests.workflow.failing_reads import fail_reads\n"
+            work.prelude += f"if sys.argv[1].endswith({process!r}): fail_reads({failing})"
         output, last = "", chance.randrange(1, 7) if trouble == "kill" else 1000
         with work.start(
             None, "--workflow-profile", str(ROOT / "profiles/default"), environment={"PYTHONPATH": str(ROOT)}

@@ -8,7 +8,7 @@ import everypoint
 from everypoint.base.artifacts import atomic
 from everypoint.interfaces.commands.run.clean import clean
 from everypoint.pipeline.plan.in_process import run_stage
-from tests.workflow.conftest import ROOT, Run, Workflow, add_scene, sha256
+from tests.workflow.conftest import Run, Workflow, add_scene, sha256
 
 pytestmark = pytest.mark.slow  # the tests share one finished run
 MODEL = "clip/optimize/motion-model/model.pt"
@@ -27,16 +27,6 @@ def work(finished, tmp_path):
     """A copy of a finished run."""
     shutil.copytree(finished.folder, tmp_path, dirs_exist_ok=True, ignore=shutil.ignore_patterns(".snakemake"))
     return Workflow(tmp_path, **finished.config)
-
-
-def update(work, *stages):
-    """From here on, these stages have a new version."""
-    lines = [f"stage_module({stage!r}).VERSION += 1" for stage in stages]
-    work.snakefile = work.folder / "updated.smk"
-    lines += [f"include: {str(ROOT / 'Snakefile')!r}", "workflow.default_target = 'all'", ""]
-    work.snakefile.write_text(
-        "\n".join(["from everypoint.pipeline.stages.framework.declaration import stage_module", *lines])
-    )
 
 
 def expensive(run):
@@ -80,7 +70,7 @@ def test_other_names_of_a_video_and_its_preset_compute_nothing(work):
 
 def test_a_corrected_model_is_fitted_again_and_the_former_one_is_kept(work):
     before = sha256(work.results / MODEL)
-    update(work, "optimize")
+    work.update("optimize")
     assert expensive(run := work.finished()) == {"optimize"}
     assert "an update of everypoint has corrected the stage optimize" in run.output
     assert len(list(work.results.glob(".store/keys/optimize/*/model.pt"))) == 2
@@ -99,6 +89,7 @@ def test_a_failed_fit_loses_no_model(work):
     work.finished("--until", "matches", "--config", "seed=1")
     (frames := work.results / "clip/frames/frames.npy").write_bytes(b"\0" * frames.stat().st_size)
     work.run("--config", "seed=1", "--allowed-rules", "optimize", "--", f"results/{MODEL}")
+    frames.unlink(missing_ok=True)
     assert "optimize" not in work.finished().rules
     assert sha256(work.results / MODEL) == before
 

@@ -20,10 +20,10 @@ def products(work):
     return sha256(work.tracks("clip", "draft")), sha256(work.results / "clip/overlay/draft/overlay.mp4"), images
 
 
-def test_the_frames_of_a_long_video_are_extracted_on_request(workspace):
+def test_the_frames_of_a_long_video_are_stored_on_request(workspace):
     work = workspace(**LONG)
     add_mp4(work.videos, "clip", frames_of("two_planes", 8))
-    assert work.finished("--", "results/clip/frames/frames.npy").rules == ["extract"]
+    assert work.finished("--", "results/clip/frames/frames.npy").rules == ["frames"]
     decoded = everypoint.open_clip(work.videos / "clip.mp4", "chain").frames
     np.testing.assert_array_equal(np.load(work.results / "clip/frames/frames.npy"), decoded)
 
@@ -49,8 +49,10 @@ def test_a_streamed_video_gives_the_results_of_a_stored_one(workspace):
     )
 
     streamed.configure(**LONG, methods=["draft", "chain"])
-    assert streamed.finished().jobs == ["extract clip", "report", "tracks clip chain"]
-    assert sha256(streamed.results / "clip/frames/frames.npy") == sha256(stored.results / "clip/frames/frames.npy")
+    assert streamed.finished().jobs == ["frames clip", "report", "tracks clip chain"]
+    assert sha256(*streamed.results.glob("clip/frames/.*/frames.npy")) == sha256(
+        stored.results / "clip/frames/frames.npy"
+    )
 
 
 @pytest.mark.slow

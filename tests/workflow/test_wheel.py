@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shlex
+import shutil
 import subprocess
 import sys
 import sysconfig
@@ -18,6 +19,7 @@ from everypoint.base.artifacts.stored_tracks import load_tracks
 from tests.plugins import page_blocks
 from tests.workflow.conftest import ROOT, add_mp4, frames_of, truth_of
 from tests.workflow.test_chain_page import SHORT, configure, fetch_weights, rows_of
+from tests.workflow.test_commands import contents, paste
 
 pytestmark = pytest.mark.slow
 WORKFLOW = (
@@ -88,7 +90,7 @@ def test_one_command_tracks_a_video(everypoint, tmp_path):
     assert load_tracks(tmp_path / "results/clip/tracks/chain/tracks.npz").xy.shape[0] == 5
 
 
-def test_the_chains_commands_lead_from_three_videos_to_a_scored_report(everypoint, tmp_path):
+def test_the_chains_commands_lead_from_three_videos_to_a_scored_report(everypoint, tmp_path, tmp_path_factory):
     fetch_weights()
     scenes = "two_planes", "parallax", "occluder"
     for name in scenes:
@@ -97,10 +99,16 @@ def test_the_chains_commands_lead_from_three_videos_to_a_scored_report(everypoin
         atomic.save_npz(tmp_path / f"{name}.annotations.npz", points=points, occluded=occluded)
     block = next(text for text in page_blocks("sh", "chain.md") if "everypoint init" in text)
     for program, *arguments in (shlex.split(line, comments=True) for line in block.splitlines()):
-        run = everypoint(*arguments, cwd=tmp_path, program=program)
+        run = everypoint(*arguments, *["-p"] * (program == "snakemake"), cwd=tmp_path, program=program)
         assert run.returncode == 0, run.stdout + run.stderr
         assert "WARNING" not in run.stdout + run.stderr
         configure(tmp_path, {"overrides": {"all": SHORT}, "overlay": {"enabled": False}})
     rows = rows_of(tmp_path / "results/metrics.csv")
     assert {row["video"] for row in rows if float(row["average_jaccard"]) > 0.2} == {*scenes, ""}  # the mean
     assert "Rejected by the appearance check" in (tmp_path / "results/report.html").read_text("utf-8")
+
+    copy = shutil.copytree(
+        tmp_path, tmp_path_factory.mktemp("pasted") / "copy", ignore=shutil.ignore_patterns("results", ".*")
+    )
+    paste(run.stdout + run.stderr, copy, "parallax")
+    assert contents(copy / "results/parallax") == contents(tmp_path / "results/parallax") != {}

@@ -38,8 +38,10 @@ def workflow(workspace):
 def test_each_window_is_one_job_and_only_the_model_is_left(workflow):
     assert [job for job in workflow.first.jobs if "window" in job] == [f"window clip {NAME} {n}of3" for n in (1, 2, 3)]
     assert everypoint.load_model(workflow.model).network.windows == [range(8), range(6, 14), range(14, 20)]
-    large = [path.name for path in workflow.results.glob("clip/**/*") if path.suffix in (".npy", ".pt")]
-    assert sorted(large) == ["model.pt", "pseudo_depth.npy"]
+    large = {
+        path.stat().st_ino: path.name for path in workflow.results.glob("clip/**/*") if path.suffix in (".npy", ".pt")
+    }
+    assert sorted(large.values()) == ["model.pt", "pseudo_depth.npy"]
     page = (workflow.results / "report.html").read_text()
     assert "Pseudo-depth of clip" in page
     assert "an earlier failure" not in page

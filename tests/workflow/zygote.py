@@ -30,6 +30,7 @@ from typing import Any, NoReturn
 
 JOB = Path(__file__).with_name("job.py")
 REAL_JOBS = "EVERYPOINT_TEST_REAL_JOBS"  # if this variable is set, a fork starts its children as new interpreters
+PRELUDE = "EVERYPOINT_TEST_PRELUDE"  # code that every fork runs first, such as the fork server of a run's jobs
 OTHERS = (
     *("PIL.Image", "cv2", "matplotlib.backends.backend_agg", "multiprocessing.spawn", "nbformat", "requests"),
     *("scipy.ndimage", "smart_open", "snakemake.benchmark", "snakemake.cli", "snakemake.report", "torch"),
@@ -40,7 +41,7 @@ OURS = (
         "pipeline.jobs.job",
         "motion.fit",
         "motion.inference.tracker",
-        "pipeline.plan.partial",
+        "interfaces.commands.stage",
         "pipeline.plan.snakefile",
     ),
     *("data.points.reading", "applications.report.html", "trackers.clip", "trackers.quick.step_tracker"),
@@ -71,7 +72,7 @@ def prepare() -> None:
     for name in (*OTHERS, *(f"everypoint.{name}" for name in OURS)):
         importlib.import_module(name)
     sys.modules["snakemake.cli"].get_argument_parser()  # finds all plug-ins, which takes a third of planning
-    sys.modules["everypoint.pipeline.stages.framework.registry"].all_stages()
+    sys.modules["everypoint.pipeline.stages.framework.declaration"].all_stages()
     sys.modules["everypoint.config.presets"].load_preset("quick")  # builds the validators of the options
     sys.modules["PIL.Image"].preinit()
     cv2, numpy = sys.modules["cv2"], sys.modules["numpy"]
@@ -137,7 +138,8 @@ def become(call: dict[str, Any], files: list[int], python: str) -> NoReturn:
         if not os.environ.get(REAL_JOBS):
             sys.executable = python
         sys.path[1:1] = filter(None, os.environ.get("PYTHONPATH", "").split(os.pathsep))
-        sys.argv = call["argv"]
+        sys.argv = call["argv"][call["argv"][0] == "-P" :]
+        exec(os.environ.get(PRELUDE, ""), {})
         if sys.argv[0] == "-m":
             del sys.argv[0]
             if "." in sys.argv[0]:

@@ -22,8 +22,8 @@ from everypoint.data.video.paths import natural_key
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import ArtifactError
 
-SHARED = ("shots", "frames", "queries")  # logs of the stages that every preset of a video needs
-UNTIMED = ("extract", "pseudo_depth", "propagate", "overlay", "measure", "evaluate", "export")  # no part of a method
+SHARED = ("shots", "frames", "scan", "queries")  # logs of the stages that every preset of a video needs
+UNTIMED = ("publish", "pseudo_depth", "propagate", "overlay", "measure", "evaluate", "export")  # no part of a method
 WITH_SUFFIX = ("flow", "features_part", "window", "export")  # rules whose logs end with a shard or a format
 
 logger = logging.getLogger(__name__)
@@ -56,9 +56,9 @@ def _video(folder: Path, made: Sequence[Result], presets: Mapping[str, Any], sou
     if failure := _failure(logs, shared):  # all other files are those of an earlier run
         return VideoReport(folder.name, warnings=notes_of(folder), failure=failure, frames=frames)
     results = {
-        preset: _preset(logs, parts["logs"], [of for of in made if of.key in ("", preset, parts["matches"])], damaged)
+        preset: _preset(logs, parts["logs"], [of for of in made if of.name in ("", preset, parts["matches"])], damaged)
         for preset, parts in presets.items()
-        if any(of.key == preset for of in made)
+        if any(of.name == preset for of in made)
     }
     meta = _read(folder / "frames" / "video.json", damaged, lambda path: load_meta(path.parent))
     for warning in damaged:

@@ -1,6 +1,6 @@
 """The frames of one video: ``frames.npy`` (memory-mapped) and ``video.json``.
 
-Of a long video only ``video.json`` is written. If a stage needs its ``frames.npy``, that comes with ``frames.json``.
+Of a long video only ``video.json`` is written. Release 0.8 could add a ``frames.npy`` to it, with ``frames.json``.
 """
 
 from __future__ import annotations
@@ -143,7 +143,7 @@ def interruption_notes(interruptions: list[list[int]]) -> list[str]:
 Read = Callable[[Callable[[np.ndarray], None]], VideoMeta]
 
 
-def write_video(folder: str | os.PathLike[str], read: Read, description: str = "video.json") -> VideoMeta:
+def write_video(folder: str | os.PathLike[str], read: Read) -> VideoMeta:
     """Write frames one at a time, then ``video.json``, which contains their hash.
 
     ``read(keep)`` calls ``keep`` with each frame, uint8 [H, W, 3] RGB, and returns the description of all.
@@ -151,7 +151,7 @@ def write_video(folder: str | os.PathLike[str], read: Read, description: str = "
     path = Path(folder) / "frames.npy"
     with atomic.growing_npy(path) as keep:
         meta = read(keep)
-    atomic.write_json(Path(folder) / description, meta.as_json() | {_HASH: sha256_of(path)})
+    atomic.write_json(Path(folder) / "video.json", meta.as_json() | {_HASH: sha256_of(path)})
     return meta
 
 

@@ -139,7 +139,7 @@ class Kept:
     @functools.cached_property
     def _preset_key(self) -> str:
         from everypoint.config.user import Config  # these take longer to load than people wait for their first track
-        from everypoint.pipeline.plan.preset_jobs import tracker_key
+        from everypoint.pipeline.stages.chain import tracker_key
 
         return tracker_key(self._config() if self._config else Config(), self._preset)
 

@@ -53,7 +53,7 @@ def marked_objects(
     return found
 
 
-def objects_in(listing: str | None, meta: VideoMeta) -> Objects | None:
+def objects_in(listing: str | Path | None, meta: VideoMeta) -> Objects | None:
     """Load the objects that ``objects.json`` lists; None if the job has no such input."""
     if not listing:
         return None

@@ -52,13 +52,13 @@ class ForkServer:
 
     def run(
         self,
-        script: str,
+        script: Sequence[str],
         modules: Sequence[str],
         environment: Mapping[str, str],
         watching: Callable[[int], contextlib.AbstractContextManager[Any]] = contextlib.nullcontext,
         stderr: int | None = None,
     ) -> Ended:
-        """Run a script with ``modules`` imported, within ``watching(its process id)``.
+        """Run a script, which its arguments follow, with ``modules`` imported, within ``watching(its process id)``.
 
         ``stderr`` is the file descriptor for its errors, by default the caller's.
         """
@@ -93,7 +93,7 @@ class ForkServer:
         return own
 
 
-def _serve() -> str | None:
+def _serve() -> list[str] | None:
     """Answer the calls that arrive on stdin. Returns the script in its own process, and None in the server's."""
     control, waiting = socket.socket(fileno=os.dup(0)), set[int]()
     with open(os.devnull) as nothing:
@@ -174,7 +174,8 @@ def _main() -> None:
             os._exit(0)
 
     if script := _serve():
-        runpy.run_path(script, run_name="__main__")
+        sys.argv = script
+        runpy.run_path(script[0], run_name="__main__")
     succeeded = True
 
 

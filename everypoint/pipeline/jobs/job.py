@@ -2,65 +2,114 @@
 
 from __future__ import annotations
 
+import argparse
 import contextlib
-import hashlib
-import inspect
 import logging
 import os
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from everypoint import __version__
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.locks import remove, take, wait_for
-from everypoint.base.artifacts.read_errors import is_damage, is_transient, retried
+from everypoint.base.artifacts.read_errors import is_damage, is_transient
 from everypoint.base.artifacts.runs import events
 from everypoint.base.artifacts.runs.heartbeat import beating, wait_for_silence
-from everypoint.base.artifacts.runs.result import final_failure_path, record_path
+from everypoint.base.artifacts.runs.result import documented_path, final_failure_path, record_path
+from everypoint.base.artifacts.runs.set_aside import remove as remove_path
 from everypoint.base.artifacts.runs.set_aside import set_aside_damaged
 from everypoint.base.host import progress
 from everypoint.base.numerics import first_use
 from everypoint.config.extensions.failures import plugin_failure
-from everypoint.config.load import deep_merge
 from everypoint.errors import EXIT_INTERRUPTED, EXIT_TRY_AGAIN, ArtifactError, EverypointError, ResourceError
 from everypoint.pipeline.jobs import devices, memory, slurm
-from everypoint.pipeline.jobs.device import device_of_job
-from everypoint.pipeline.jobs.gpu_requests import NEEDED_GPUS, requested_gpus
 
 logger = logging.getLogger(__name__)
 
 
-def run(snakemake: Any, stage: Callable[..., None], **arguments: Any) -> None:
-    """Call ``stage(**arguments)`` as the body of a Snakemake script.
+class Job(NamedTuple):
+    """One process of a workflow.
 
-    Everything that is logged goes to the rule's log. A failure ends there too, with its traceback when it is a defect;
-    the terminal sees one sentence that names the log, and the process ends with code 1. A job that is told to stop ends
+    Attributes:
+        rule: its name, for messages.
+        log: None runs it without all that this module adds, so that a debugger works.
+        video: its name, for messages.
+        inputs: the results that it reads.
+        outputs: the files that it writes.
+        fingerprint: of what it makes, and from what.
+        has_key: tells whether its outputs have their key, if they get one.
+        device: ``auto``, ``cpu`` or ``cuda``.
+        gpus: that it claims.
+        per_gpu: how many jobs may share one of these.
+        assets: the folder of weights, if it is not the default one.
+        submitted: whether the driver has sent it to a cluster.
+    """
+
+    rule: str
+    log: Path | None
+    video: str = ""
+    inputs: Sequence[Path] = ()
+    outputs: Sequence[Path] = ()
+    fingerprint: str = ""
+    has_key: Callable[[], bool] = lambda: True
+    device: str = "cpu"
+    gpus: int = 0
+    per_gpu: int = 1
+    assets: str | None = None
+    submitted: bool = False
+
+
+def add_job_flags(parser: argparse.ArgumentParser) -> None:
+    """Add the flags that every job has. None of them changes a result."""
+    parser.add_argument("--log", type=Path, help="without it, an error keeps its traceback and breakpoints work")
+    parser.add_argument("--video", default="", help="its name")
+    parser.add_argument("--threads", type=int, default=1)
+    parser.add_argument("--device", default="cpu", help="auto, cpu or cuda")
+    parser.add_argument("--gpus", type=int, default=0, help="that the job claims")
+    parser.add_argument("--per-gpu", type=int, default=1, help="how many jobs may share a GPU")
+    parser.add_argument("--assets", help="the folder of weights")
+    parser.add_argument("--submitted", type=bool, default=False, help="whether a driver has sent it to a cluster")
+
+
+def job_of(flags: argparse.Namespace, rule: str, **more: Any) -> Job:
+    """The job that has these flags."""
+    names = "video", "device", "gpus", "per_gpu", "assets", "submitted"
+    return Job(rule, flags.log, **{name: getattr(flags, name) for name in names}, **more)
+
+
+def run(job: Job, work: Callable[[], None]) -> None:
+    """Do the work of a job.
+
+    Everything that is logged goes to its log. A failure ends there too, with its traceback when it is a defect; the
+    terminal sees one sentence that names the log, and the process ends with code 1. A job that is told to stop ends
     with code 75, see :mod:`everypoint.pipeline.jobs.slurm`.
     """
-    if getattr(snakemake, "alone", False):  # see everypoint.pipeline.plan.alone
-        stage(**arguments)
+    devices.share(job.per_gpu)
+    if job.assets:
+        os.environ["EVERYPOINT_ASSETS"] = job.assets
+    if (log := job.log) is None:
+        logging.basicConfig(level=logging.INFO)
+        work()
         return
-    log, rule = Path(snakemake.log[0]), snakemake.rule
-    name = f"{snakemake.wildcards.get('video', 'all videos')}, {snakemake.rule}"
-    with _alone(log, name, _fingerprint(snakemake)) as waited:
-        _start(log, name, dict(snakemake.config.get("runtime", {})))
+    name = f"{job.video or 'all videos'}, {job.rule}"
+    with _alone(log, name, job.fingerprint or ascii(job.outputs)) as waited:
+        _start(log, name)
         # A process that the system kills cannot explain that any more, so this is noted before it happens.
-        lower = f"lower {memory.LOWER[rule]}; or " if rule in memory.LOWER else ""
-        submitted = snakemake.config.get("runtime", {}).get("submitted", False)
-        cure = "raise jobs.memory" if submitted else "run fewer jobs at once (--cores)"
-        _note(log, rule, f"its process was killed, most often for lack of memory; {lower}{cure}.")
+        lower = f"lower {memory.LOWER[job.rule]}; or " if job.rule in memory.LOWER else ""
+        cure = "raise jobs.memory" if job.submitted else "run fewer jobs at once (--cores)"
+        _note(log, job.rule, f"its process was killed, most often for lack of memory; {lower}{cure}.")
         final_failure_path(log).unlink(missing_ok=True)
         try:
-            done = waited and _is_finished(snakemake)
-            failure = None if done else _failure_of(snakemake, stage, arguments)
+            done = waited and all(map(os.path.exists, job.outputs)) and job.has_key()
+            failure = None if done else _failure_of(job, log, work)
         finally:
             record_path(log).unlink(missing_ok=True)
         if failure:
-            _note(log, rule, failure)
+            _note(log, job.rule, failure)
             # The line and its end go out in one write, since Snakemake writes to the same terminal.
             sys.stderr.write(f"\n{name}: {failure} (log: {log})\n")
             sys.exit(1)
@@ -68,79 +117,45 @@ def run(snakemake: Any, stage: Callable[..., None], **arguments: Any) -> None:
 
 
 @contextlib.contextmanager
-def _cleaning(snakemake: Any) -> Iterator[None]:
+def _cleaning(job: Job, log: Path) -> Iterator[None]:
     """Remove old temporary files beside the outputs before a stage runs.
 
     Also set aside results among its inputs that it refuses as damaged: the next run makes them again.
     """
-    for folder in {Path(path).parent for path in snakemake.output}:
+    for folder in {path.parent for path in job.outputs}:
         atomic.sweep_stale(folder)
     try:
         yield
     except ArtifactError as error:
-        results = Path(snakemake.log[0]).parents[1]
-        ours = [path for path in map(Path, snakemake.input) if path.is_relative_to(results)]
+        ours = [path for path in job.inputs if path.is_relative_to(log.parents[1])]
         refused = [path for path in ours if path.as_posix() in error.what.replace(os.sep, "/") and path.exists()]
         if not refused:
             raise
-        if shortage := memory.shortage(error, snakemake.rule):
+        if shortage := memory.shortage(error, job.rule):
             raise shortage from error
         if not is_damage(error):
             raise ArtifactError(
                 f"{refused[0]} cannot be read", error.why, "it may be intact, so it was kept"
             ) from error
-        places = [set_aside_damaged(path) for path in refused]
+        for path in (path for path in refused if documented_path(path) != path):
+            remove_path(documented_path(path))  # a link to the same bytes
+        places = [set_aside_damaged(path, documented_path(path)) for path in refused]
         cure = f"it was moved to {places[0].parent}, so run again to make a new one"
         raise ArtifactError(error.what, error.why, cure) from error
 
 
-def arguments_of(snakemake: Any, stage: Callable[..., None], runtime: Mapping[str, Any]) -> dict[str, Any]:
-    """The arguments of a stage: the wildcards, outputs, inputs and parameters of its rule that have their names.
-
-    ``inputs`` are all inputs, and ``output`` is the first output. ``runtime`` completes ``options`` by those that
-    never affect a result; sections that the job does not depend on stay absent.
-    """
-    values = {"inputs": list(snakemake.input), "output": snakemake.output[0], "threads": snakemake.threads}
-    values["log"] = next(iter(getattr(snakemake, "log", ())), "")
-    run, resources = snakemake.config["runtime"], getattr(snakemake, "resources", {})
-    values["device"] = device_of_job(run["device"], resources, submitted=run.get("submitted", False))
-    for named in (snakemake.wildcards, snakemake.output, snakemake.input, _parameters(snakemake)):
-        values |= dict(named.items())
-    if keyed := values.get("keyed"):
-        values["digest"] = keyed.key.digest
-    return arguments_from(values, stage, runtime)
-
-
-def _parameters(snakemake: Any) -> dict[str, Any]:
-    """A rule's parameters. Ours are bundled as ``arguments``, because each one costs Snakemake time per planned job."""
-    given = dict(snakemake.params.items())
-    return {**given.pop("arguments", {}), **given}
-
-
-def arguments_from(values: dict[str, Any], stage: Callable[..., None], runtime: Mapping[str, Any]) -> dict[str, Any]:
-    """Those of the values that a stage takes, with ``runtime`` laid over their ``options``."""
-    if options := values.get("options"):
-        known = {name: new for name, new in runtime.items() if name in options or not isinstance(new, Mapping)}
-        values = values | {"options": deep_merge(options, known)}
-    return {name: values[name] for name in inspect.signature(stage).parameters if name in values}
-
-
-def _failure_of(snakemake: Any, stage: Callable[..., None], arguments: dict[str, Any]) -> str | None:
-    """Run the stage; returns the sentence for the user if it fails."""
-    submitted = snakemake.config.get("runtime", {}).get("submitted", False)
+def _failure_of(job: Job, log: Path, work: Callable[[], None]) -> str | None:
+    """Do the work; returns the sentence for the user if it fails."""
     try:
-        with slurm.back_into_the_queue(submitted=submitted), _cleaning(snakemake):
-            if arguments.get("device", "cpu") != "cpu":
-                _claim_gpus(snakemake.resources)
-            if (keyed := _parameters(snakemake).get("keyed")) and "keyed" not in arguments:
-                keyed.make(lambda: retried(stage)(**arguments))
-            else:
-                retried(stage)(**arguments)
+        with slurm.back_into_the_queue(submitted=job.submitted), _cleaning(job, log):
+            if job.gpus:
+                devices.claim(job.gpus)
+            work()
     except KeyboardInterrupt:
         logger.warning("interrupted")
         sys.exit(EXIT_INTERRUPTED)
     except Exception as error:  # the last stop of a job: a defect is logged in full and told in one line
-        expected = error if isinstance(error, EverypointError) else memory.shortage(error, snakemake.rule)
+        expected = error if isinstance(error, EverypointError) else memory.shortage(error, job.rule)
         expected = expected or plugin_failure(error)
         if expected is None:
             logger.exception("a bug in everypoint, please report it with this log")
@@ -149,15 +164,9 @@ def _failure_of(snakemake: Any, stage: Callable[..., None], arguments: dict[str,
         logger.debug("where it was raised", exc_info=error)
         if _is_final(expected):
             with contextlib.suppress(ResourceError):
-                atomic.write_bytes(final_failure_path(snakemake.log[0]), b"")
+                atomic.write_bytes(final_failure_path(log), b"")
         return str(expected)
     return None
-
-
-def _claim_gpus(resources: Mapping[str, Any]) -> None:
-    """Take the GPUs that the plan has given to this job, or else those that a profile has."""
-    if count := resources.get(NEEDED_GPUS) or requested_gpus(resources)[0]:
-        devices.claim(count)
 
 
 def _is_final(error: EverypointError) -> bool:
@@ -167,8 +176,8 @@ def _is_final(error: EverypointError) -> bool:
     return not memory.lacks_host_memory(error) and not isinstance(error.__cause__, subprocess.CalledProcessError)
 
 
-def _start(log: Path, name: str, runtime: dict[str, Any]) -> None:
-    """Open the log, and apply what the job needs but does not depend on."""
+def _start(log: Path, name: str) -> None:
+    """Open the log, and pass on the progress."""
     handler = logging.FileHandler(log, encoding="utf-8")  # it appends, as the job's workers do
     handler.stream.truncate(0)
     logging.basicConfig(
@@ -182,9 +191,6 @@ def _start(log: Path, name: str, runtime: dict[str, Any]) -> None:
     if events.wanted():
         progress.listeners[:] = [_teller(log)]
         first_use.listeners[:] = [lambda notice: events.tell("wait", text=notice)]
-    devices.share(int(runtime.get("per_gpu", 1)))
-    if runtime.get("assets"):
-        os.environ["EVERYPOINT_ASSETS"] = str(runtime["assets"])
 
 
 def _teller(log: Path) -> Callable[[float], None]:
@@ -232,18 +238,6 @@ def _alone(log: Path, name: str, fingerprint: str) -> Iterator[bool]:
             yield waited
         finally:
             remove(path, file)
-
-
-def _is_finished(snakemake: Any) -> bool:
-    """Whether a job's outputs exist, with their key if they have one. A killed process may have written only them."""
-    keyed = _parameters(snakemake).get("keyed")
-    return all(map(os.path.exists, snakemake.output)) and (keyed is None or keyed.is_finished())
-
-
-def _fingerprint(snakemake: Any) -> str:
-    """Of what a job makes and from what: its parameters, and path, size and time of each input."""
-    inputs = [(str(path), os.stat(path).st_size, os.stat(path).st_mtime_ns) for path in snakemake.input]
-    return hashlib.sha256(repr([list(snakemake.params.items()), inputs]).encode()).hexdigest()
 
 
 def _note(log: Path, rule: str, sentence: str) -> None:

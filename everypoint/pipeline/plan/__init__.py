@@ -1,6 +1,6 @@
-"""Which jobs a configuration needs, in what order, and what they cost. Begin with ``snakefile``, then ``make``.
+"""Which jobs a configuration needs, in what order, and what they cost. Begin with ``plan``, then ``rules``.
 
-Planning loads no torch and decodes nothing. Only ``in_process`` and ``alone`` run stages.
+Planning loads no torch and decodes nothing. Only ``in_process`` runs stages.
 
 lists/       lists of clips
 resources/   requests for time, memory and GPUs

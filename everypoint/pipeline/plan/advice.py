@@ -3,12 +3,8 @@
 from __future__ import annotations
 
 import logging
-import os
-from collections.abc import Container, Iterator
-from pathlib import Path
+from collections.abc import Callable, Iterator
 
-from everypoint.applications.report.collect import shard_logs
-from everypoint.base.artifacts.runs.result import Result, record_path
 from everypoint.config.depth import DepthFiles
 from everypoint.config.models import Cadex
 from everypoint.config.shards import USUAL_SIZE
@@ -19,20 +15,13 @@ from everypoint.errors import some
 from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.videos import UNKNOWN
+from everypoint.pipeline.stages.framework.declaration import Step
+
+Coming = Callable[[Step], bool]
 
 LONG = 3600.0  # s of one optimisation from which people are warned
 MANY_VIDEOS = 2000
 logger = logging.getLogger(__name__)
-
-
-class _Missing:
-    """Contains the paths that do not exist."""
-
-    def __contains__(self, path: object) -> bool:
-        return not os.path.exists(str(path))
-
-
-MISSING = _Missing()
 
 
 def needs_a_gpu(name: str, preset: ModelPreset, hours: float, videos: int = 1) -> str:
@@ -55,39 +44,39 @@ def unproven(name: str, preset: ModelPreset) -> str:
     return text
 
 
-def advice(needs: Needs, coming: Container[str] = MISSING) -> Iterator[str]:
+def advice(needs: Needs, coming: Coming) -> Iterator[str]:
     """Sentences about optimisations that take hours or may fail, and about temporal windows.
 
-    ``coming`` are the results that will be computed.
+    ``coming`` tells whether the job of a step will compute.
     """
     plan = needs.plan
     videos = plan.videos.all_parts()
     yield from idle_options(plan.config, plan.runs)
     drawn = [video for video, entry in plan.videos.entries.items() if entry.propagate]
-    if unused := [v for v in drawn if all(of.stage != "propagate" for of in plan.made(v))]:
+    if unused := [v for v in drawn if all(stage != "propagate" for stage, _ in plan.video(v).steps)]:
         yield f"nothing is propagated in {some(unused, 2)}: that needs quick or a motion model."
     for name, preset in plan.presets.items():
         if not isinstance(preset, ModelPreset):
             continue
-        models = [plan.videos.path(video, "optimize", name, file="model.pt") for video in videos]
-        fits = [model for model in models if model in coming]
+        wanted = (step for video in videos for step in plan.video(video).wanted.get(name, ()))
+        fits = [step for step in wanted if step.stage.folder == "optimize" and coming(step)]
         seconds = [on_cpu for model in fits if (on_cpu := _on_cpu(needs, model))]
         if preset.faster and max(seconds, default=0) > LONG:
             yield needs_a_gpu(name, preset, sum(seconds) / 3600, len(seconds))
         if fits and (sentence := unproven(name, preset)):
             yield sentence
-        if long := [model.video for model in fits if plan.window_jobs(model.video, name)]:
-            jobs = sum(plan.window_jobs(video, name) for video in long)
+        if long := {fit.video.name: count for fit in fits if (count := fit.video.count_windows(preset))}:
+            jobs = sum(long.values())
             yield (
-                f"{name} fits {some(long, 2)} in overlapping windows of up to {preset.window_frames} frames ({jobs} "
-                "jobs), so its cost grows linearly with the frames."
+                f"{name} fits {some(list(long), 2)} in overlapping windows of up to {preset.window_frames} frames "
+                f"({jobs} jobs), so its cost grows linearly with the frames."
             )
 
 
-def _on_cpu(needs: Needs, model: Result) -> float:
+def _on_cpu(needs: Needs, model: Step) -> float:
     """Seconds that a model takes if it is fitted without a GPU; else 0."""
-    jobs = [of for of in needs.plan.inputs(model) if of.stage == "window"] or [model]
-    return 0.0 if needs.on_gpu(jobs[0].stage, model) else sum(needs.seconds(of.stage, of) for of in jobs)
+    jobs = model.arguments["windows"].step.jobs() if "windows" in model.arguments else [model]
+    return 0.0 if needs.on_gpu(jobs[0]) else sum(map(needs.seconds, jobs))
 
 
 def refusals(plan: Plan) -> Iterator[str]:
@@ -116,18 +105,8 @@ def recommend_shards(plan: Plan) -> None:
         logger.warning("%s", sentence)
 
 
-def advise(needs: Needs, coming: Container[str]) -> None:
+def advise(needs: Needs, coming: Coming) -> None:
     """Log the :func:`advice` of a run that starts."""
     plan = needs.plan
     for sentence in (*advice(needs, coming), *refusals(plan)):
         logger.warning("%s", sentence)
-    for name, about in plan.report_presets().items():
-        for video in plan.videos.all_parts():
-            if plan.videos.path(video, "optimize", name, file="model.pt") in coming:
-                _forget_failures(Path(plan.videos.path(video, "logs")), about["logs"])
-
-
-def _forget_failures(logs: Path, jobs: list[str]) -> None:
-    """Remove old failures of a model that is fitted now. With or without windows, other jobs may make it this time."""
-    for job in shard_logs(logs, jobs):
-        record_path(logs / f"{job}.log").unlink(missing_ok=True)

@@ -24,7 +24,7 @@ from everypoint.pipeline.plan.plan import Plan
 
 SNAKEMAKES = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 DEFAULT_LIMIT = (100, 1)  # Snakemake's --max-jobs-per-timespan: jobs, seconds
-DEEPEST = 125  # characters of the longest path of a temporary file below the folder of its video
+DEEPEST = 147  # characters of the longest path of a temporary file below the folder of its video
 
 
 def default_config(basedir: str | os.PathLike[str]) -> Path:

@@ -8,23 +8,13 @@ from typing import Any
 from everypoint.errors import ConfigError, ends_with_a_sentence
 from everypoint.pipeline.plan.rule_names import our_name
 
-NO_INPUTS = "Snakemake would leave out the videos, which are parameters of the rules and not inputs"
 NO_OUTPUTS = "with shards, Snakemake knows neither the clips nor their files"
-DRY_RUN = "use -n to see what is outdated"
 # The reason and the advice, by the name of a flag in Snakemake's parsed arguments.
 REFUSED = {
-    "archive": (NO_INPUTS, "archive them with the configuration and requirements.lock"),
-    "generate_unit_tests": (NO_INPUTS, ""),
-    "list_untracked": ("it would list the videos, which are parameters of the rules", "use everypoint clean -n"),
+    "generate_unit_tests": ("a job's test would lack the videos from which the run is planned", ""),
     "export_cwl": ("Snakemake 9.27 ignores it and would start the run", ""),
 }
 REFUSED_WITH_SHARDS = {
-    "summary": (NO_OUTPUTS, DRY_RUN),
-    "detailed_summary": (NO_OUTPUTS, DRY_RUN),
-    "list_changes": (NO_OUTPUTS, DRY_RUN),
-    "list_input_changes": (NO_OUTPUTS, DRY_RUN),
-    "list_params_changes": (NO_OUTPUTS, DRY_RUN),
-    "cleanup_metadata": (NO_OUTPUTS, "use --forcerun STAGE to track again"),
     "delete_all_output": (NO_OUTPUTS, "delete the folder of results"),
     "batch": (NO_OUTPUTS, "use --jobs to limit the queue"),
 }

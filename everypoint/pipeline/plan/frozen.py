@@ -15,8 +15,8 @@ from typing import Any, NamedTuple
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.data.video.sources.discover import Entry
-from everypoint.errors import ResourceError, ends_with_a_sentence
-from everypoint.pipeline.plan.make import CACHE
+from everypoint.errors import ConfigError, ResourceError, ends_with_a_sentence
+from everypoint.pipeline.plan.make import CACHE, make_plan
 from everypoint.pipeline.plan.plan import Plan
 
 VARIABLE = "EVERYPOINT_FROZEN_RUN"  # has the file's path
@@ -54,7 +54,22 @@ def freeze(plan: Plan, keys: dict[str, Any], source: str, forced: Collection[str
 @ends_with_a_sentence()
 def frozen_run(workflow: Any) -> FrozenRun | None:
     """The run that this process is a job of; None in a driver."""
-    if workflow.is_main_process or not (path := os.environ.get(VARIABLE)):
+    return None if workflow.is_main_process else _load()
+
+
+def frozen_plan(keys: dict[str, Any] | None) -> Plan:
+    """The plan of the run that this process is a job of, or else that of these keys."""
+    if run := _load():
+        plan = make_plan(run.keys, run.source, CACHE, run.entries)
+        plan.videos.digests.update(run.digests)
+        return plan
+    if keys is None:
+        raise ConfigError("the configuration is missing", cure="pass it as JSON with --config")
+    return make_plan(keys, "--config", CACHE)
+
+
+def _load() -> FrozenRun | None:
+    if not (path := os.environ.get(VARIABLE)):
         return None
     if not os.path.exists(path):
         raise ResourceError("this job is no longer wanted", "a run with other options or videos has started since")

@@ -20,15 +20,15 @@ from everypoint.base.artifacts.long_tracks import labels_key
 from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
 from everypoint.base.artifacts.runs.store import Store
 from everypoint.base.artifacts.scratch import scratch_folder
+from everypoint.base.host.threads import thread_count
 from everypoint.base.numerics.modes import default_modes
 from everypoint.config.extensions.functions import passed_functions
 from everypoint.config.extensions.used import plugins_in
 from everypoint.config.load import parse_config
 from everypoint.config.trackers import ModelPreset, Preset
-from everypoint.config.variants import runs_of
+from everypoint.config.variants import Run, runs_of
 from everypoint.correspondences.flow.stored import frames_hash
 from everypoint.data.video.decoding.decode import STILL_FPS
-from everypoint.data.video.decoding.ffmpeg import processors
 from everypoint.data.video.frame_cache import FrameCache
 from everypoint.data.video.views import window
 from everypoint.errors import ConfigError, nearest
@@ -41,11 +41,9 @@ from everypoint.pipeline.clip.opening import open_footage
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import borrowed_gpu, torch_device
 from everypoint.pipeline.plan.advice import LONG, needs_a_gpu, unproven
-from everypoint.pipeline.plan.preset_jobs import jobs_of, recipe_of
-from everypoint.pipeline.stages.framework.declaration import Role, Step, stage_named
-from everypoint.pipeline.stages.framework.job import Recipe
+from everypoint.pipeline.stages.chain import Chain
+from everypoint.pipeline.stages.framework.declaration import Role
 from everypoint.pipeline.stages.framework.keys import Keys
-from everypoint.pipeline.stages.framework.registry import wanted_steps
 from everypoint.pipeline.stages.framework.runner import Runner
 from everypoint.pipeline.stages.framework.video import Video
 
@@ -80,7 +78,7 @@ def fit(
             objects_key = fingerprint_of(labels_key(labels, meta)) if labels else ""
             given |= {"store": kept, "frames": _frames_key(footage), "objects_key": objects_key}
         with _in_callers_process():
-            runner = Runner(replace(footage, frames=frames), work, processors(), **given)
+            runner = Runner(replace(footage, frames=frames), work, thread_count(), **given)
             inputs = _tracker_inputs(runner, footage, name, preset)
         clip = Clip.of(footage, name, preset, **inputs, reuse=reuse)
         clip.model.inference = stored_options(preset, footage)  # a model in the folder may have had others
@@ -95,7 +93,7 @@ def with_stored_inputs(footage: Footage, name: str, preset: Preset, *, reuse: bo
     with borrowed_gpu(footage.config.device) as device, contextlib.ExitStack() as cleaning:
         work, footage = cleaning.enter_context(scratch_folder()), footage.on(device)
         with _in_callers_process():
-            inputs = _tracker_inputs(Runner(footage, work, processors()), footage, name, preset)
+            inputs = _tracker_inputs(Runner(footage, work, thread_count()), footage, name, preset)
         clip = Clip.of(footage, name, preset, **inputs, reuse=reuse)
         weakref.finalize(clip.tracker, cleaning.pop_all().close)  # the files are read on demand
         return clip
@@ -103,8 +101,8 @@ def with_stored_inputs(footage: Footage, name: str, preset: Preset, *, reuse: bo
 
 def _tracker_inputs(runner: Runner, footage: Footage, name: str, preset: Preset) -> dict[str, Any]:
     """Run the stages that come before a preset's tracker, and return the paths of their results."""
-    tracks = Step(stage_named("tracks"), Video.of(footage), Recipe(jobs_of(name, preset)))
-    return runner.input_paths({of: one for of, one in tracks.inputs().items() if of in tracks.job.inputs})
+    tracks = Chain(Video.of(footage), {name: Run(name, preset)}).tracks(name)
+    return runner.input_paths(tracks, ("model", "flow", "features"))
 
 
 @default_modes()
@@ -115,19 +113,19 @@ def run_stage(stage: str, video: str | os.PathLike[str], folder: str | os.PathLi
     """
     config = parse_config(keys, "run_stage")
     runs = runs_of(config, "run_stage")
-    recipe = recipe_of(list(runs)[-1], runs)
-    opened = open_footage(video, STILL_FPS, config.frames.model_dump(), "run_stage", recipe.preset)
+    name = list(runs)[-1]
+    opened = open_footage(video, STILL_FPS, config.frames.model_dump(), "run_stage", runs[name].preset)
     footage = replace(opened, config=config)
-    needed = (step for wanted in wanted_steps(Video.of(footage), [recipe]) for step in wanted.with_inputs())
-    steps = {step.stage.name: step for step in needed if step.stage.role is not Role.DECODING}
+    needed = (step for wanted in Chain(Video.of(footage), runs).wanted([name]) for step in wanted.with_inputs())
+    steps = {step.stage.folder: step for step in needed if step.stage.role is not Role.DECODING}
     steps.pop("export", None)  # which has one job per format; Tracks.export writes these
     if stage not in steps:
-        raise ConfigError(f"{recipe.name} has no stage {stage!r} for {footage.meta.name}", cure=nearest(stage, steps))
+        raise ConfigError(f"{name} has no stage {stage!r} for {footage.meta.name}", cure=nearest(stage, steps))
     uses_gpu = any(step.stage.gpu_speed for step in steps[stage].with_inputs())
     with _in_callers_process(), borrowed_gpu(config.device if uses_gpu else "cpu") as device:
         (store := Store.of(folder, config.store)).register(Path(folder))
-        runner = Runner(footage.on(device), Path(folder), processors(), store, _frames_key(footage))
-        return Path(runner.made(steps[stage]))
+        runner = Runner(footage.on(device), Path(folder), thread_count(), store, _frames_key(footage))
+        return runner.made(steps[stage])
 
 
 def warn_of_fit(footage: Footage, name: str, preset: ModelPreset) -> None:
@@ -157,7 +155,7 @@ def _in_callers_process() -> Iterator[None]:
 def _frames_key(footage: Footage) -> Key:
     """The key that the workflow gives to the same frames. Those of an array count by their pixels."""
     if footage.entry and footage.chosen:
-        return Keys().of(Step(stage_named("frames"), Video.of(footage.with_options(frames=footage.chosen))))
+        return Keys().of(Chain(Video.of(footage.with_options(frames=footage.chosen)), {}).frames)
     if footage.results and (key := load_key(footage.results / "frames" / KEY_FILE)) and key.files:
         return key
     return Key.of({"files": frames_hash(footage.frames), "options": footage.meta.as_key}, {})

@@ -25,8 +25,8 @@ from everypoint.pipeline.plan.lists.moves import KnownSource, moved_sources
 from everypoint.pipeline.plan.lists.selection import is_selection, select, with_clocks, with_ranges
 from everypoint.pipeline.plan.plan import Plan, expanded
 from everypoint.pipeline.plan.videos import SHOT, Videos
+from everypoint.pipeline.stages.framework.video import CACHE
 
-CACHE = ".snakemake/everypoint"  # in the working directory: what plans remember
 OF_SHOTS = {"max_side", "resize"}  # options of frames that a shot may have for itself
 
 
@@ -62,7 +62,9 @@ def make_plan(
         if parent and videos.is_split(parent):
             what = f"{source}: a shot of {parent} would have the name of the video {name}"
             raise ConfigError(what, cure="rename one of the two")
-    return Plan(config, videos, runs)
+    plan = Plan(config, videos, runs)
+    plan.examples  # noqa: B018 - refuses presets that cannot be fitted
+    return plan
 
 
 def _warn_of_unlabelled(entries: Sequence[Entry]) -> None:

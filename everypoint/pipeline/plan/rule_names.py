@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import inspect
+import re
 from collections.abc import Callable, Iterable
 from typing import Any
-
-RESTORE = "restore_"  # precedes the name of a stage in that of the rule that copies its results from the store
 
 _ours: dict[str, str] = {}  # by the name in the running workflow
 
@@ -28,24 +27,12 @@ def our_name(rule: str) -> str:
     return _ours.get(rule, "")
 
 
-def has_rule(name: str) -> bool:
-    """Whether the running workflow has imported one of our rules."""
-    return name in _ours.values()
-
-
-def stage_of(job: Any) -> str:
-    """The stage whose result one of our jobs computes or restores."""
-    return rule_of(job).removesuffix("_part").removeprefix(RESTORE)  # features_part computes one shard of features
-
-
 def rule_of(job: Any) -> str:
     """The same for the rule of one of Snakemake's jobs."""
     return our_name(job.rule.name)
 
 
 def label_of(job: Any) -> str:
-    """A job as users see it: its stage, preset and shard, such as ``window cadex 2 of 4``."""
-    stage = "restore " * rule_of(job).startswith(RESTORE) + stage_of(job)
-    number, _, count = job.wildcards.get("shard", "").partition("of")  # this wildcard is a folder's name, like 2of4
-    shard = f"{number} of {count}" if count else ""
-    return " ".join(filter(None, (stage, job.wildcards.get("preset"), shard)))
+    """A job as users see it: its stage, preset and part, such as ``window cadex 2 of 4``."""
+    part = re.sub(r"^(\d+)of", r"\1 of ", job.wildcards.get("part", ""))
+    return " ".join(filter(None, (rule_of(job).partition("_part")[0], job.wildcards.get("preset"), part)))

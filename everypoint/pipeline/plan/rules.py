@@ -1,323 +1,327 @@
-"""Turns the declarations of the stages into the inputs and parameters of their rules."""
+"""The functions that the rules name for their inputs, parameters and threads.
+
+The path of a result has its key, so Snakemake runs the jobs whose outputs are missing. Only files without keys in their
+paths, and damaged ones, need more: their jobs get an input that is newer than they are.
+"""
 
 from __future__ import annotations
 
-import dataclasses
+import contextlib
 import functools
+import json
 import os
-from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass, field
+import re
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from pathlib import Path
-from typing import Any, NamedTuple, cast
+from typing import Any, NamedTuple
 
-import numpy as np
+from snakemake.io import ancient
 
 from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
-from everypoint.base.artifacts.runs.result import Result
-from everypoint.base.artifacts.runs.store import Store
-from everypoint.config.base import Method
-from everypoint.config.cost import Size
-from everypoint.config.trackers import ModelPreset, Preset
-from everypoint.config.user import Config
-from everypoint.config.variants import Run
-from everypoint.pipeline.jobs import costs
-from everypoint.pipeline.plan.preset_jobs import recipe_of
-from everypoint.pipeline.plan.videos import Videos
-from everypoint.pipeline.stages.framework.declaration import Frames, Input, Role, Step, stage_named
-from everypoint.pipeline.stages.framework.expected_files import ExpectedFiles
-from everypoint.pipeline.stages.framework.job import Job, Recipe
-from everypoint.pipeline.stages.framework.keyed import KeyedResult
-from everypoint.pipeline.stages.framework.keys import Keys, has_optional_weights, weight_file, weights_of
-from everypoint.pipeline.stages.framework.registry import all_stages, wanted_steps
-from everypoint.pipeline.stages.framework.video import Video, source_files
+from everypoint.data.video.sources.content import cached_sha256
+from everypoint.errors import InputError, ends_with_a_sentence
+from everypoint.pipeline.jobs.device import device_of_job
+from everypoint.pipeline.jobs.gpu_requests import NEEDED_GPUS, requested_gpus
+from everypoint.pipeline.plan import changes
+from everypoint.pipeline.plan.plan import Plan, expanded
+from everypoint.pipeline.plan.resources.needs import Needs
+from everypoint.pipeline.plan.rule_names import our_name, with_signature
+from everypoint.pipeline.stages import report
+from everypoint.pipeline.stages.framework.command import RESTORING, flags_of, words_of
+from everypoint.pipeline.stages.framework.declaration import Input, Role, Step, all_stages
+from everypoint.pipeline.stages.framework.keys import weight_file, weights_of
+from everypoint.pipeline.stages.framework.video import CACHE, source_files
+
+NOW = f"{CACHE}/now"  # a folder, of which Snakemake compares no checksum
+SPECIAL = re.compile(r"[{}<>]|^\s|\s$|^\./|//")  # Snakemake misreads such paths, or warns of them
+MOST_CONFIG_CHARACTERS = 20_000  # on a command line
 
 
-class PlannedVideo(Video):
-    """A video or shot of a run. Its sizes come from headers, and digests stay the same within one plan."""
+class Selection(NamedTuple):
+    """What Snakemake's command line asks for."""
 
-    def __init__(self, rules: Rules, name: str) -> None:
-        videos, (parent, shot) = rules.videos, rules.videos.parent(name)
-        own = {"frames": videos.frames_of(name), "queries": videos.queries_of(name), "measure": videos.measure_of(name)}
-        config = rules.config.model_copy(update=own | {"seed": rules.config.seed_of(name, parent)})
-        super().__init__(config, name, dataclasses.replace(videos.entry(name), name=name), shot)
-        self._rules, self._videos = rules, videos
+    forced: Collection[str] = ()  # the names of our rules, and the absolute paths of files
+    describes: bool = False  # as --dag and --summary do, which need the whole graph
 
-    @property
-    def size(self) -> Size:
-        return self._videos.size(self.name)
-
-    @property
-    def source_size(self) -> Size:
-        return self._videos.source_size(self.name)
-
-    @property
-    def points(self) -> int:
-        from everypoint.pipeline.plan.resources.points import count_points  # imports OpenCV
-
-        return count_points(self._videos, self.name)
-
-    @functools.cached_property
-    def may_have_enough_labels(self) -> bool:
-        if self.entry is None or self.entry.queries is None:
-            return False
-        from everypoint.pipeline.plan.resources.points import may_have_enough_labels
-
-        return may_have_enough_labels(self.entry.queries)
-
-    def query_rounds(self) -> list[np.ndarray]:
-        from everypoint.pipeline.plan.resources.points import query_rounds
-
-        return query_rounds(self._videos, self.name)
-
-    def content(self, *paths: Path) -> str:
-        return self._videos.content(*paths)
-
-    def source_content(self) -> str:
-        return self._videos.source_content(self.name)
-
-    @property
-    def imported_model(self) -> Path:
-        return Path(self._rules.imported(self.name))
-
-    def window_jobs(self, recipe: Recipe) -> int:
-        return self._rules.window_jobs(self.name, recipe.name)
+    @classmethod
+    def of(cls, workflow: Any) -> Selection:
+        """That of a workflow that is building its graph."""
+        asked, stages = workflow.dag_settings, all_stages()
+        names = [*asked.forcerun, *(asked.targets if asked.forcetargets else ())]
+        forced = {our_name(name).removesuffix("_part") or os.path.abspath(name) for name in names}
+        forced |= {*stages, "report"} if asked.forceall else set()
+        return cls(
+            forced | {stages[name].whole for name in forced & stages.keys()}, workflow.execution_settings is None
+        )
 
 
-class Output(NamedTuple):
-    """What one job writes. ``folder`` also has its wildcards."""
-
-    step: Step
-    folder: Result
-
-    @property
-    def paths(self) -> list[str]:
-        """The outputs of its rule."""
-        return [f"{self.folder}/{name}" for name in self.step.stage.outputs.values()] or [self.folder]
-
-    @property
-    def key_file(self) -> str:
-        """Where its key is recorded. The stage extract shares its folder with scan."""
-        return f"{self.folder}/{'.extract' if self.step.stage.name == 'extract' else ''}{KEY_FILE}"
-
-    @property
-    def is_stored(self) -> bool:
-        """Whether the store keeps it. Of features, it keeps only the joined ones."""
-        return bool(self.step.stage.stored) and not (self.folder.shard and self.step.stage.outputs)
-
-
-@dataclass(eq=False)
 class Rules:
-    """The rules of one configuration over the videos that were found.
+    """Translates a plan for Snakemake. ``forced`` is what the driver has forced, in the process of a cluster job."""
 
-    Methods that take ``wildcards`` are input and parameter functions of rules; they return paths or plain values.
-    ``finds_weights`` tells whether jobs will have the optional weights; None: if these are in the cache.
-    """
-
-    config: Config
-    videos: Videos
-    runs: Mapping[str, Run]  # by the wildcard preset
-    finds_weights: Callable[[], bool] | None = None
-    _planned: dict[str, Video] = field(default_factory=dict, init=False, compare=False)
-    _windows: dict[tuple[str, str], int] = field(default_factory=dict, init=False, compare=False)
-
-    @functools.cached_property
-    def presets(self) -> dict[str, Preset]:
-        """The options of each run."""
-        return {name: run.preset for name, run in self.runs.items()}
-
-    def runs_of(self, video: str) -> list[str]:
-        """The runs that track a video or shot."""
-        methods = self.videos.methods_of(video)
-        return [name for name, run in self.runs.items() if methods is None or run.method in methods]
-
-    def window_jobs(self, video: str, name: str) -> int:
-        """How many jobs fit the temporal windows of a video; 0 without windows. Within one plan it stays the same."""
-        if (video, name) not in self._windows:
-            preset, size = self.presets[name], self.videos.size(video)
-            is_long = isinstance(preset, ModelPreset) and preset.in_windows(size.frames)
-            self._windows[video, name] = costs.windows(size, cast(ModelPreset, preset))[1] if is_long else 0
-        return self._windows[video, name]
-
-    @property
-    def results(self) -> str:
-        """The folder of results."""
-        return self.videos.results
-
-    # ------------------------------------------------------------------------------------------------- steps
+    def __init__(self, needs: Needs, workflow: Any, keys: Mapping[str, Any], forced: Collection[str] = ()) -> None:
+        self.plan: Plan = needs.plan
+        self.needs, self._workflow, self._keys, self._forced_by_driver = needs, workflow, keys, forced
+        self._places = self.plan.places
+        self._jobs = functools.cache(self._jobs_of)
+        self._inputs = functools.cache(self._inputs_of)
+        self._unpublished = functools.cache(self._unpublished_of)
+        self.is_forced = functools.cache(self._is_forced)
+        needs.restores, needs.step_of = self.restores, self.step
 
     @functools.cached_property
-    def recipes(self) -> dict[str, Recipe]:
-        """The jobs of each run."""
-        return {name: recipe_of(name, self.runs) for name in self.runs}
+    def selection(self) -> Selection:
+        """Snakemake knows it only after it has read the Snakefile."""
+        return Selection.of(self._workflow) if self._workflow.is_main_process else Selection(self._forced_by_driver)
+
+    # ------------------------------------------------------------------------------------------ the rules of stages
+
+    def step(self, wildcards: Any) -> Step:
+        """The step of a job. Its key tells the stage."""
+        names = vars(wildcards)
+        found = self._jobs(names["video"]).get(
+            (names.get("preset") or names.get("method", ""), names["key"], names.get("part", ""))
+        )
+        if found is None:
+            raise InputError(f"no result of {names['video']} has the key {names['key']} with this configuration")
+        return found
+
+    def _jobs_of(self, video: str) -> dict[tuple[str, str, str], Step]:
+        with ends_with_a_sentence():
+            steps = self.plan.video(video).steps.values()
+            return {
+                (job.name, self._places.keys.of(step).digest, job.part): job for step in steps for job in step.jobs()
+            }
+
+    def result(self, argument: str) -> Callable[[Any], list[str]]:
+        """The input function for an argument of a stage: the files of the step that the chain has put there."""
+        return with_signature(lambda wildcards: self._inputs(self.step(wildcards)).get(argument, []))
+
+    def _inputs_of(self, step: Step) -> dict[str, list[str]]:
+        """A job that need not compute names only the inputs that are there, so that none is made again for it."""
+        is_needless = not self.is_forced(step) and self._places.is_available(step)
+        found = {}
+        for name, given in self.needs.inputs(step).items():
+            files = [Input(job, one.file) for one in given for job in ([one.step] if one.file else one.step.jobs())]
+            if is_needless and not self.selection.describes and self._would_not_compute(step):
+                files = [one for one in files if self._is_there(one)]
+            found[name] = [ancient(self._path(*one)) if is_needless else self._path(*one) for one in files]
+        return found
+
+    def _would_not_compute(self, step: Step) -> bool:
+        return self._places.is_finished(step) or self._places.is_stored(step)
+
+    def _is_there(self, given: Input) -> bool:
+        return self._places.is_finished(given.step) or self._path(*given).startswith(self._documented(*given))
+
+    def _path(self, step: Step, file: str) -> str:
+        if self.selection.describes or self.is_forced(step):
+            return f"{self._places.folder(step)}/{file}".removesuffix("/")
+        return self._places.path(step, file)
+
+    def _documented(self, step: Step, file: str) -> str:
+        return f"{self._places.documented(step)}/{file}"
+
+    def files(self, wildcards: Any) -> list[str]:
+        """The input function for the user's videos, labels and weights. Their content counts, and not their times."""
+        step = self.step(wildcards)
+        own = (path.as_posix() for path in (*step.files(), *self._weight_files(step)))
+        files = [
+            ancient(path) for path in own if path.isprintable() and not SPECIAL.search(path) and os.path.exists(path)
+        ]
+        if self._places.is_finished(step) and not self.is_forced(step):
+            return files
+        folder = self._places.folder(step)
+        return files + self._newer_than([f"{folder}/{name}" for name in step.stage.outputs] or [folder])
+
+    def _weight_files(self, step: Step) -> Iterator[Path]:
+        has_weights = self._places.keys.of(step).parts.get("weights")
+        return filter(None, (weight_file(name) for name, _ in (weights_of(step) if has_weights else ())))
+
+    def _is_forced(self, step: Step) -> bool:
+        """Whether the user wants a result to be computed again, or one that it is made from."""
+        if not (forced := self.selection.forced):
+            return False
+        folders = self._places.folder(step), self._places.documented(step)
+        paths = (os.path.abspath(f"{folder}/{name}") for folder in folders for name in step.stage.outputs or [""])
+        if step.stage.whole in forced or any(path in forced for path in paths):
+            return True
+        return any(self.is_forced(job) for source in step.sources() for job in source.jobs())
+
+    def restores(self, step: Step) -> bool:
+        """Whether the job of a step only copies its result from the store."""
+        return not self.is_forced(step) and self._places.is_stored(step)
+
+    def cause(self, step: Step) -> str:
+        """Why the job of a step replaces a result; empty if there is none."""
+        has_result = self._places.is_published(step) or self._places.is_finished(step)
+        return changes.FORCED if has_result and self.is_forced(step) else self._places.replaced(step)
+
+    def arguments(self, wildcards: Any, threads: int, resources: Any) -> list[str]:
+        """The parameter with all flags of a command but those for its inputs, its output and its log."""
+        if self._is_silent:
+            return []
+        step, key = self.step(wildcards), wildcards.key
+        why = RESTORING if self.restores(step) else self.cause(step) or changes.MISSING
+        own = {"key": key, "store": self.plan.store.root, "force": self.is_forced(step), "why": why}
+        own |= {"plugin_code": self._places.keys.of(step).parts.get("plugins"), "source_state": self.source_state(step)}
+        return [*words_of(step), *flags_of(own), *job_flags(self.plan, self._workflow, threads, resources)]
+
+    def source_state(self, step: Step) -> list[Any] | None:
+        """The content of the source that a job's key covers, and how it may have grown since."""
+        entry, videos, frames = step.arguments.get("entry"), self.plan.videos, step.video.config.frames
+        if not entry or entry.is_part or not (step.stage.role is Role.DECODING or step.stage.stored):
+            return None  # other clips may be added to the file of a part
+        files = source_files(entry)
+        return [videos.content(*files), videos.snapshot(*files), bool(frames.max_frames or frames.end_time)]
 
     @functools.cached_property
-    def jobs(self) -> dict[str, dict[str, Job]]:
-        """The jobs of all presets, by stage and key.
+    def _is_silent(self) -> bool:
+        """Whether no command is run or shown."""
+        return bool(self._workflow.dryrun and not self._workflow.output_settings.printshellcmds)
 
-        Of several flows that differ in ``Runtime`` options only, the one with the largest batch counts.
-        """
-        jobs = [job for recipe in self.recipes.values() for job in recipe.jobs]
-        jobs.sort(key=lambda job: getattr(job.of, "batch", 0) if job.stage == "flow" else 0)
-        return {stage: {job.key: job for job in jobs if job.stage == stage} for stage in all_stages()}
+    def threads(self, least: int) -> int | Callable[[Any], int]:
+        """A rule's ``threads``. On this machine, the videos and presets that have work to do share all cores."""
+        cores = self._workflow.resource_settings.cores if self.needs.is_local else None
+        if not cores or cores <= least:
+            return least
 
-    @functools.cached_property
-    def methods(self) -> dict[str, dict[str, Method]]:
-        """The methods of the stages flow, features and depth, by key."""
-        return {
-            stage: {key: job.of for key, job in self.jobs[stage].items()} for stage in ("flow", "features", "depth")
-        }
+        def share(wildcards: Any) -> int:
+            step = self.step(wildcards)
+            parts = int(step.part.partition("of")[2] or 1)
+            return least if self.needs.on_gpu(step) else max(least, cores // (self._busy * parts))
 
-    def video(self, name: str) -> Video:
-        """A video or shot, as the stages see it."""
-        if name not in self._planned:
-            self._planned[name] = PlannedVideo(self, name)
-        return self._planned[name]
-
-    def step(self, name: str, wildcards: Any) -> Step:
-        """The step of a stage that has these wildcards."""
-        stage, video = stage_named(name), self.video(wildcards.video)
-        if stage.per == "key":
-            return Step(stage, video, self.jobs[stage.whole][wildcards.key])
-        return Step(stage, video, self.recipes[wildcards.preset] if stage.per == "preset" else None)
-
-    def steps(self, video: str) -> Iterator[Step]:
-        """The steps of a video or shot that a run asks for."""
-        return wanted_steps(self.video(video), [self.recipes[name] for name in self.runs_of(video)])
-
-    def job(self, stage: str, wildcards: Any) -> Job:
-        """The preset's job of a stage that has these wildcards."""
-        return self.step(stage, wildcards).job
-
-    def window_job(self, wildcards: Any) -> Job:
-        """What rule window runs on its frames."""
-        return self.job("window", wildcards)
-
-    def has_objects(self, video: str) -> bool:
-        """Whether objects are marked beside a video."""
-        return Step(stage_named("objects"), self.video(video)).is_wanted()
-
-    def stores_frames(self, video: str) -> bool:
-        """Whether the run writes ``frames.npy`` of a video."""
-        return not self.videos.is_streamed(video) or any(step.frames() is Frames.ALL for step in self.steps(video))
-
-    # -------------------------------------------------------------------------------------------------- keys
+        return with_signature(share)
 
     @functools.cached_property
-    def store(self) -> Store:
-        """The store of the run."""
-        return Store.of(self.results, self.config.store)
+    def _busy(self) -> int:
+        videos = self.plan.videos.all_parts()
+        return max(
+            1, sum(bool(self._unpublished(video, name)) for video in videos for name in self.plan.runs_of(video))
+        )
+
+    # ------------------------------------------------------------------------------------------ the rule publish
+
+    def _unpublished_of(self, video: str, name: str) -> list[Step]:
+        """The jobs whose results the report would show of a video and preset, but which are not in their places."""
+        with ends_with_a_sentence():
+            return [step for step in self.plan.shown(video, name) if self._is_outdated(step)]
+
+    def _is_outdated(self, step: Step) -> bool:
+        is_there = self._places.is_published(step) or (not step.stage.is_published and self._places.is_finished(step))
+        return not is_there or self.is_forced(step) or self.selection.describes
+
+    def _to_publish(self, wildcards: Any) -> tuple[list[Step], str]:
+        """The steps that a job publishes or needs, and its output."""
+        video = self.plan.video(wildcards.video)
+        if name := wildcards.get("preset"):
+            return self._unpublished(video.name, name), self._receipt(video.name, name)
+        path, jobs = f"{video.results}/{wildcards.file}", (job for step in video.steps.values() for job in step.jobs())
+        if (step := next((job for job in jobs if path in self._documented_files(job)), None)) is None:
+            raise InputError(f"this configuration does not make {path}")
+        return [step] if self._is_outdated(step) or not os.path.exists(path) else [], path
+
+    def _documented_files(self, step: Step) -> list[str]:
+        names = (step.stage.outputs or [""]) if step.stage.is_published else ()
+        return [self._documented(step, name).removesuffix("/") for name in names]
+
+    def _receipt(self, video: str, name: str) -> str:
+        return f"{self.plan.results}/{video}/logs/publish.{name}.done"
+
+    def unpublished(self, wildcards: Any) -> list[str]:
+        """The input function for the results that a job publishes: the first output of each."""
+        steps = [step for step in self._to_publish(wildcards)[0] if step.stage.is_published]
+        paths = [f"{self._places.folder(step)}/{step.stage.result}".removesuffix("/") for step in steps]
+        return list(map(ancient, paths)) if self.selection.describes else paths
+
+    def with_published(self, wildcards: Any) -> list[str]:
+        """The input function for what else it waits for: the filter's statistics, which the report shows too."""
+        steps, output = self._to_publish(wildcards)
+        paths = [f"{self._places.folder(step)}/filter.json" for step in steps if not step.stage.is_published]
+        is_current = not steps or (self.selection.describes and all(map(self._places.is_published, steps)))
+        return paths + ([] if is_current else self._newer_than([output]))
+
+    # ------------------------------------------------------------------------------------------- the rule report
+
+    def has_shots(self, video: str) -> bool:
+        """Whether a video is not split, or the list of its shots is current."""
+        if not self.plan.videos.is_split(video):
+            return True
+        step = self.plan.step(video, "shots")
+        return not self.is_forced(step) and (self._places.is_finished(step) or self._places.is_published(step))
+
+    def products(self, video: str, *, outdated: bool) -> list[str]:
+        """What the jobs of the rule publish write for a video; only the ``outdated`` files, or all."""
+        runs = [(part, name) for part in self.plan.videos.parts(video) for name in self.plan.runs_of(part)]
+        if self.selection.describes:
+            steps = {step.identity: step for run in runs for step in self.plan.shown(*run)}.values()
+            return [path for step in steps for path in self._documented_files(step)]
+        return [self._receipt(*run) for run in runs if not outdated or self._unpublished(*run)]
+
+    def report_trigger(self, wildcards: Any) -> list[str]:
+        """The further input of the report's job, if the report is there but outdated or damaged."""
+        plan = self.plan
+        paths = [f"{plan.results}/{name}" for name in plan.report_files]
+        if not (self._workflow.is_main_process and any(map(os.path.exists, paths))):
+            return []
+        is_current = all(map(self.has_shots, plan.videos.entries)) and self._has_report()
+        if is_current and not self.selection.describes:
+            is_current = not any(self.products(video, outdated=True) for video in plan.videos.entries)
+        return [] if is_current else self._newer_than(paths)
+
+    def _has_report(self) -> bool:
+        folder, cache = Path(self.plan.results), self.plan.videos.cache
+        found = load_key(folder / "report" / KEY_FILE)
+        if not (found and found.digest == report_key(self.plan).digest and found.files):
+            return False
+        return all(cached_sha256(folder / name, cache) == digest for name, digest in found.files.items())
+
+    def report_arguments(self, wildcards: Any) -> list[str]:
+        """The parameter with the flags of the report's command. A long configuration is read from the frozen run."""
+        text = "" if self._is_silent else json.dumps(self._keys, default=str, separators=(",", ":"))
+        return flags_of({"config": text if len(text) < MOST_CONFIG_CHARACTERS else ""})
+
+    def _newer_than(self, paths: Iterable[str]) -> list[str]:
+        """An input that makes Snakemake run the job of these files, if there are any."""
+        if not (self._workflow.is_main_process and (paths := list(filter(os.path.exists, paths)))):
+            return []
+        now = os.path.getmtime(self._touched)
+        for path in () if self._workflow.dryrun or self.selection.describes else paths:
+            with contextlib.suppress(OSError):
+                if os.path.getmtime(path) >= now:  # it comes from a machine whose clock is ahead
+                    os.utime(path, (now - 2, now - 2))
+        return [self._touched]
 
     @functools.cached_property
-    def keys(self) -> Keys:
-        """The keys of all steps."""
-        in_cache = functools.partial(has_optional_weights, self.config.assets, download=False)
-        has_weights = functools.cache(self.finds_weights or in_cache)
+    def _touched(self) -> str:
+        """``NOW``, whose time is that of the first call."""
+        os.makedirs(NOW, exist_ok=True)
+        os.utime(NOW)
+        return NOW
 
-        def lacks_weights(step: Step, key: Key) -> bool:  # a result that has had them always counts
-            found = load_key(self.videos.path(step.video.name, step.stage.name, step.key, file=KEY_FILE))
-            is_made = found is not None and bool(found.files) and found.digest == key.digest
-            return not (is_made or self.store.has(step.stage.name, key.digest) or has_weights())
 
-        return Keys(lacks_weights)
+def documented_pattern() -> str:
+    """A regular expression for the documented paths of files, within the folder of a video."""
+    stages = [stage for stage in all_stages().values() if stage.is_published and stage.outputs]
+    folders = ((stage, stage.folder + "/[^/]+" * (stage.per == "preset")) for stage in stages)
+    files = (f"{folder}/{re.escape(name)}" for stage, folder in folders for name in stage.outputs)
+    return "|".join(dict.fromkeys(files)).replace("[^/]+", "[^/.][^/]*")
 
-    def output(self, stage: str, wildcards: Any) -> Output:
-        """What the job of a stage writes. A path may serve as its wildcards, and then tells extract from scan."""
-        video = wildcards.video
-        if stage == "frames" and self.videos.is_streamed(video):
-            stage = "extract" if getattr(wildcards, "inside", "").endswith(".npy") else "scan"
-        step, shard = self.step(stage, wildcards), getattr(wildcards, "shard", "") or getattr(wildcards, "kind", "")
-        folder = step.stage.whole if step.stage.role is Role.DECODING else stage
-        return Output(step, self.videos.path(video, folder, step.key, shard))
 
-    def key(self, output: Output) -> Key:
-        """The key that a result must have."""
-        return self.keys.of(output.step).of_shard(output.folder.shard)
+def report_key(plan: Plan) -> Key:
+    """The key of the report: those of all results that it shows, and its options."""
+    videos = plan.videos.all_parts()
+    steps = (step for video in videos for name in plan.runs_of(video) for step in plan.shown(video, name))
+    inputs = [(step.video.name, step.name, plan.places.key(step).digest) for step in steps]
+    parts = {"inputs": inputs, "version": report.VERSION}
+    options = {"presets": plan.report_presets(), "options": plan.config.report.depends(), "table": plan.experiment}
+    return Key(Key.of(parts | options, {}).digest)
 
-    def keyed(self, output: Output, **more: Any) -> KeyedResult:
-        """A result as its job gets it."""
-        store, name = self.store if output.is_stored else None, os.path.basename(output.key_file)
-        return KeyedResult.of(output.step, self.key(output), Path(output.folder), store, key_name=name, **more)
 
-    def expected_files(self, step: Step) -> list[ExpectedFiles]:
-        """The user's files that a job reads, with the content that its key covers."""
-        videos, entry, is_decoding = self.videos, step.entry, step.stage.role is Role.DECODING
-        paths = [*([] if is_decoding else step.files()), *filter(None, (weight_file(of) for of, _ in weights_of(step)))]
-        expected = [ExpectedFiles([path], videos.content(path), videos.cache) for path in paths]
-        reads_source = is_decoding or (step.stage.stored and "entry" in step.stage.arguments)
-        if reads_source and not entry.is_part:  # other clips may be added to the file of a part
-            files, frames = source_files(entry), step.config.frames
-            content, snapshot = videos.content(*files), videos.snapshot(*files)
-            has_end = bool(frames.max_frames or frames.end_time)
-            expected.append(ExpectedFiles(files, content, videos.cache, snapshot, has_end))
-        return expected
-
-    # ------------------------------------------------------------------------------------------------- rules
-
-    def arguments(self, stage: str, wildcards: Any) -> dict[str, Any]:
-        """The arguments of a job's stage that are no files."""
-        step = self.step(stage, wildcards)
-        return {name: value(step) for name, value in step.stage.parameters.items()}
-
-    def inputs_of(self, stage: str, wildcards: Any) -> dict[str, Any]:
-        """The input files of a job, by the arguments of its stage."""
-        step = self.step(stage, wildcards)
-        inputs, video, frames = self._results_read(step, wildcards), wildcards.video, step.frames()
-        if frames is Frames.ALL or (frames is Frames.ON_DEMAND and not self.videos.is_streamed(video)):
-            inputs["frames"] = self.videos.path(video, "frames", file="frames.npy")
-        meta = self.videos.path(video, "frames", file="video.json")
-        if frames is not Frames.NONE and meta not in inputs.values():
-            inputs["meta"] = meta
-        return inputs
-
-    def inputs_read(self, stage: str, wildcards: Any) -> list[Result]:
-        """The same as a list, without the files that no job makes."""
-        found = self.inputs_of(stage, wildcards).values()
-        paths = [path for value in found for path in (value if isinstance(value, list) else [value])]
-        return [path for path in paths if path.stage in all_stages()]
-
-    def inputs(self, result: Result) -> list[Result]:
-        """What the job of a result reads besides the frames, which every run makes."""
-        return [of for of in self.inputs_read(result.stage, result) if stage_named(of.stage).role is not Role.DECODING]
-
-    def _results_read(self, step: Step, wildcards: Any) -> dict[str, Any]:
-        """The declared inputs, and the two that only the workflow has: parts of features, and an imported model."""
-        inputs = {name: self._paths(given) for name, given in step.inputs().items()}
-        if step.stage.name == "features" and not getattr(wildcards, "shard", ""):
-            inputs |= self.feature_parts(wildcards)
-        is_imported = "model" in step.stage.inputs and step.recipe.preset.reads_checkpoint
-        if is_imported and os.path.exists(model := self.imported(wildcards.video)):  # else its job explains
-            inputs["model"] = model
-        return inputs
-
-    def _paths(self, given: Input | list[Input]) -> Any:
-        """The path of an input, or the paths of several inputs or shards."""
-        if isinstance(given, list):
-            return list(map(self._paths, given))
-        stage, key = given.step.stage.name, given.step.key
-        video = given.step.video.parent if stage == "shots" else given.step.video.name
-        if given.file:
-            return self.videos.path(video, stage, key, file=given.file)
-        count = self.window_jobs(video, key) if stage == "window" else self.shards(stage, video, key)
-        return [self.videos.path(video, stage, key, f"{shard}of{count}") for shard in range(1, count + 1)]
-
-    def feature_parts(self, wildcards: Any) -> dict[str, list[str]]:
-        """The files of rule features_part that rule features joins; empty for short videos."""
-        count = self.shards("features", wildcards.video, wildcards.key)
-        if count == 1:
-            return {}
-        places = [(wildcards.video, "features", wildcards.key, f"{n}of{count}") for n in range(1, count + 1)]
-        names = {"parts": "features.npy", "descriptions": "features.json"}
-        return {kind: [self.videos.path(*place, file=name) for place in places] for kind, name in names.items()}
-
-    def shards(self, stage: str, video: str, key: str) -> int:
-        """How many jobs share the flows or features of a video.
-
-        It depends on the speed of a GPU wherever the jobs run, because other shards would compute finished work again.
-        """
-        size, method = self.videos.size(video), self.methods[stage][key]
-        wanted = costs.pieces(method.cost(size).seconds / (stage_named(stage).gpu_speed or 1), self.config.jobs.minutes)
-        return min(wanted, costs.power_of_two(size.frames // 2))
-
-    def imported(self, video: str) -> Result:
-        """The model that ``everypoint import`` writes. No rule makes it."""
-        return self.videos.path(video, "imported", file="model.pt")
+def job_flags(plan: Plan, workflow: Any, threads: int, resources: Any) -> list[str]:
+    """The flags that tell a job where and how it runs."""
+    config, is_submitted = plan.config, workflow.remote_exec
+    device = device_of_job(config.device, resources, submitted=is_submitted)
+    gpus = device != "cpu" and (resources.get(NEEDED_GPUS) or requested_gpus(resources)[0])
+    shared = config.jobs.per_gpu if gpus and config.jobs.per_gpu > 1 else None
+    values = {"device": device, "gpus": gpus, "per_gpu": shared, "threads": threads, "assets": expanded(config.assets)}
+    return flags_of(values | {"submitted": is_submitted})

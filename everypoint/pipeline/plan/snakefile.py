@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
+from pathlib import Path
 from typing import Any
 
 from everypoint.config.shards import has_shards
 from everypoint.data.assets.datasets import downloads_allowed
-from everypoint.pipeline.plan import changes, driver, flags, frozen, settings
+from everypoint.errors import ResourceError
+from everypoint.pipeline.plan import changes, driver, finishing, flags, frozen, settings
 from everypoint.pipeline.plan.advice import advise, recommend_shards
 from everypoint.pipeline.plan.cluster.requests import fit_requests
 from everypoint.pipeline.plan.cluster.retries import RetryPolicy
@@ -14,31 +17,37 @@ from everypoint.pipeline.plan.display import announce
 from everypoint.pipeline.plan.display.closing import closing_summary
 from everypoint.pipeline.plan.make import CACHE
 from everypoint.pipeline.plan.patches.apptainer import use_image
-from everypoint.pipeline.plan.patches.forks import fork_jobs
-from everypoint.pipeline.plan.patches.handlers import before_the_first_job
+from everypoint.pipeline.plan.patches.commands import start_commands
+from everypoint.pipeline.plan.patches.handlers import around_the_jobs
 from everypoint.pipeline.plan.patches.importing import restore_default_target, share_memory_among_our_jobs
 from everypoint.pipeline.plan.patches.invocation import command_line, find_files_of_profiles, runs_jobs
+from everypoint.pipeline.plan.patches.logs import name_logs
 from everypoint.pipeline.plan.patches.provenance import leave_reruns_to_keys
-from everypoint.pipeline.plan.patches.scripts import start_from_any_folder
-from everypoint.pipeline.plan.plan import RULES, Plan
+from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.plan.resources.estimate import warn_of_disk
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.resources.placement import is_for_a_cluster
 from everypoint.pipeline.plan.results import hold_lock, open_results
 from everypoint.pipeline.plan.rule_names import register_rules
+from everypoint.pipeline.plan.rules import Rules
 from everypoint.pipeline.plan.shards.workflow import ShardRun, checked_plan_of_shards, needs_of
-from everypoint.pipeline.plan.state import State
 from everypoint.pipeline.plan.weights import fetch_weights, finding_optional_weights
+from everypoint.pipeline.stages.framework.declaration import stage_modules
+from everypoint.pipeline.stages.framework.keyed import is_stored
 
-_states: dict[int, State] = {}  # by the id of a workflow, which reads a module once for each `use rule`
+RULES = (*stage_modules(), "features_part", "publish", "publish_file", "publish_folder", "report")
+
+_loaded: dict[int, tuple[Plan, Needs, Rules]] = {}  # by the id of a workflow, which reads a module for each `use rule`
 _started: list[Any] = []  # the workflows of this process that have been prepared
 
 
-def load_plan(workflow: Any) -> tuple[Plan, Needs, State]:
-    """Read the configuration; returns the plan, its resources and its state. Jobs on a cluster call this too."""
+def load_plan(workflow: Any) -> tuple[Plan, Needs, Rules]:
+    """Read the configuration; returns the plan, its resources, and the functions for its rules.
+
+    Jobs on a cluster call this too.
+    """
     is_module = not workflow.modifier.is_main_snakefile()
     find_files_of_profiles()
-    start_from_any_folder()
     leave_reruns_to_keys()
     fit_requests()
     closing_summary.listen()
@@ -48,50 +57,65 @@ def load_plan(workflow: Any) -> tuple[Plan, Needs, State]:
         driver.share_memory(workflow)
     run = frozen.frozen_run(workflow)
     keys, source = (run.keys, run.source) if run else settings.read_keys(workflow)
-    rules = register_rules(RULES, workflow.modifier.avail_rulename)
-    announce.announce_warnings()
-    sharded = has_shards(keys)
-    if workflow.is_main_process and (arguments := command_line()):
-        flags.check_command_line(arguments, sharded=sharded, is_module=is_module)
-    with downloads_allowed(runs_jobs()):
-        entries = run.entries if run else None
-        plan = checked_plan_of_shards(keys, source) if sharded else driver.checked_plan(keys, source, CACHE, entries)
+    register_rules(RULES, workflow.modifier.avail_rulename)
+    if is_first := settings.is_first_import(workflow, keys):
+        announce.announce_warnings()
+        if workflow.is_main_process and (arguments := command_line()):
+            flags.check_command_line(arguments, sharded=has_shards(keys), is_module=is_module)
+        with downloads_allowed(runs_jobs()):
+            _loaded[id(workflow)] = _planned(workflow, keys, source, run)
+    plan, needs, rules = _loaded[id(workflow)]
+    workflow.register_pathvars(results=plan.results)
+    settings.check_paths(workflow, plan.results)
+    if is_first and workflow.is_main_process:
+        _prepare_driver(workflow, rules, keys, source, is_module=is_module)
+    workflow.globals["config"] = keys  # a module's may be shared
+    return plan, needs, rules
+
+
+def _planned(
+    workflow: Any, keys: dict[str, Any], source: str, run: frozen.FrozenRun | None
+) -> tuple[Plan, Needs, Rules]:
+    sharded, entries = has_shards(keys), run.entries if run else None
+    plan = checked_plan_of_shards(keys, source) if sharded else driver.checked_plan(keys, source, CACHE, entries)
     plan.videos.digests.update(run.digests if run else {})
     if workflow.is_main_process:
         plan.finds_weights = finding_optional_weights(plan.config.assets, download=runs_jobs())
-    deletes = bool(getattr(command_line(), "delete_all_output", False)) and not getattr(command_line(), "dryrun", False)
-    state = _states.setdefault(id(workflow), State(plan, workflow, run.forced if run else (), deletes=deletes))
-    workflow.register_pathvars(results=plan.results)
-    settings.check_paths(workflow, plan.results)
-    is_first = settings.is_first_import(workflow, keys)
-    with downloads_allowed(runs_jobs()):
-        needs = needs_of(workflow, plan, source) if sharded else Needs(plan, lambda: not is_for_a_cluster(workflow))
+    needs = needs_of(workflow, plan, source) if sharded else Needs(plan, lambda: not is_for_a_cluster(workflow))
     needs.is_local = driver.is_local(workflow)
-    if is_first and not sharded:
-        if workflow.is_main_process:
-            recommend_shards(plan)  # now, because Snakemake will take minutes to plan so many
-        announce.announce_jobs(workflow, needs, state)
-    if workflow.is_main_process:
-        frozen.pass_on_to_jobs(workflow)
-        before_the_first_job(workflow, lambda: _start_and_freeze(workflow, needs, keys, source, is_module=is_module))
-    runtime = plan.runtime() | {"rules": rules, "submitted": workflow.remote_exec}
-    workflow.globals["config"] = keys | {"runtime": runtime}  # a module's may be shared
-    return plan, needs, state
+    return plan, needs, Rules(needs, workflow, keys, run.forced if run else ())
+
+
+def _prepare_driver(workflow: Any, rules: Rules, keys: dict[str, Any], source: str, *, is_module: bool) -> None:
+    plan, arguments = rules.plan, command_line()
+
+    def start() -> None:
+        if not is_module:
+            driver.drop_rate_limit(workflow.scheduler)
+        start_run(workflow, rules.needs)
+        frozen.freeze(plan, keys, source, rules.selection.forced)
+
+    def end() -> None:
+        finishing.publish_finished(plan, announce.steps_of(workflow, rules, with_finished=True))
+
+    frozen.pass_on_to_jobs(workflow)
+    around_the_jobs(workflow, start, end)
+    if not has_shards(keys):
+        recommend_shards(plan)  # now, because Snakemake will take minutes to plan so many
+        deletes = bool(arguments and arguments.delete_all_output and not arguments.dryrun)
+        if deletes or runs_jobs():
+            finishing.fill_store(plan, before_deleting=deletes)
+        announce.announce_jobs(workflow, rules)
 
 
 def finish_rules(workflow: Any, needs: Needs, former_target: str | None) -> None:
     """Call this after the last rule. ``former_target`` is the workflow's default target before the first one."""
+    name_logs(workflow, needs.plan.results)
+    start_commands(workflow)
     use_image(workflow, needs.plan.config.apptainer_image)
     if not workflow.modifier.is_main_snakefile():
         restore_default_target(workflow, former_target)
         share_memory_among_our_jobs(workflow, needs)
-
-
-def _start_and_freeze(workflow: Any, needs: Needs, keys: dict[str, Any], source: str, *, is_module: bool) -> None:
-    if not is_module:
-        driver.drop_rate_limit(workflow.scheduler)
-    start_run(workflow, needs)
-    frozen.freeze(_states[id(workflow)].plan, keys, source, _states[id(workflow)].request.forced)
 
 
 def start_run(workflow: Any, needs: Needs) -> None:
@@ -109,13 +133,16 @@ def start_run(workflow: Any, needs: Needs) -> None:
         needs.start()
         closing_summary.follow(workflow)
         return
-    state = _states[id(workflow)]
-    plan, coming = state.plan, announce.Coming(workflow)
+    plan, _, rules = _loaded[id(workflow)]
+    steps, coming = list(announce.steps_of(workflow, rules)), announce.coming(workflow, rules)
     open_results(plan)
-    changes.tell(announce.changes_of(workflow, state))
-    state.prepare(output for _, output in announce.outputs_of(workflow, plan))
-    fetch_weights(plan, announce.stages_to_run(workflow))
+    finishing.forget_failures(plan)
+    changes.tell(announce.changes_of(workflow, rules))
+    for step in steps:
+        rules.source_state(step)  # cluster jobs take it from their driver
+    with contextlib.suppress(ResourceError):  # a store that may only be read
+        plan.store.register(Path(plan.results), [plan.places.key(step).digest for step in steps if is_stored(step)])
+    fetch_weights(plan, {(step.stage.name, step.name) for step in steps if not rules.restores(step)})
     warn_of_disk(plan, coming)
     advise(needs, coming)
-    fork_jobs()
-    closing_summary.follow(workflow, state)
+    closing_summary.follow(workflow, rules)

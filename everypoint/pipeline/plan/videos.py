@@ -5,26 +5,24 @@ from __future__ import annotations
 import contextlib
 import functools
 import os
-import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from everypoint.base.artifacts import atomic
-from everypoint.base.artifacts.runs.result import Result
 from everypoint.config.applications.measure import MeasureOptions
 from everypoint.config.cost import Size
 from everypoint.config.load import part
 from everypoint.config.sections import FramesOptions, QueryOptions
 from everypoint.config.user import Config, VideoOptions
-from everypoint.data.video.cache import stamp_of
 from everypoint.data.video.datasets.registry import with_protocol_size
 from everypoint.data.video.sizes import is_streamed, source_sizes, working
 from everypoint.data.video.sources.content import content_of
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.growth import snapshot_of
 from everypoint.data.video.sources.names import SHOT
+from everypoint.data.video.sources.tapvid import frames_content
 from everypoint.errors import ArtifactError, InputError, nearest
 from everypoint.pipeline.stages.framework.video import source_files
 
@@ -35,28 +33,25 @@ NO_OPTIONS = VideoOptions()
 UNKNOWN = Size(100, 480, 854)  # of a video whose header tells nothing; its jobs report what is wrong with it
 
 
-@dataclass(frozen=True)
+@dataclass(eq=False)
 class Videos:
     """The entries that were found, and what the configuration changes for each.
 
     ``cache`` is a folder that remembers what headers and folders of images contained. ``digests`` are those that the
-    user's files had when the driver first read them.
+    user's files had when the driver first read them. ``listing_of`` finds the file with the shots of a video.
     """
 
     config: Config
     entries: Mapping[str, Entry]
     cache: Path | None = None
-    digests: dict[str, str] = field(default_factory=dict, init=False, compare=False)
+    digests: dict[str, str] = field(default_factory=dict, init=False)
+    listing_of: Callable[[str], str | None] = field(default=lambda _: None, init=False)
 
     @functools.cached_property
     def results(self) -> str:
         """The folder of results, as Snakemake writes paths: it warns of ``./`` at their start."""
         folder = os.path.normpath(os.path.expanduser(self.config.results))
-        return (os.getcwd() if folder == "." else folder).replace(os.sep, "/")
-
-    def path(self, video: str, *parts: str, file: str = "") -> Result:
-        """A result of ``video``, by its stage, key and shard."""
-        return Result.of(self.results, video, *parts, file=file)
+        return (os.path.abspath(folder) if folder == "." or folder.startswith("-") else folder).replace(os.sep, "/")
 
     # ------------------------------------------------------------------------------------------------- shots
 
@@ -75,8 +70,7 @@ class Videos:
 
     def parts(self, video: str) -> list[str]:
         """The video, or its shots if it is split and they are known."""
-        listing = self.path(video, "shots", file="shots.json")
-        if not self.is_split(video) or not os.path.exists(listing):
+        if not (self.is_split(video) and (listing := self.listing_of(video))):
             return [video]
         count = len(atomic.read_json(listing)["shots"])
         return [f"{video}-shot{number:02d}" for number in range(1, count + 1)]
@@ -131,6 +125,14 @@ class Videos:
         entry = self.entry(name)
         return self._parts[entry.name].content if entry.is_part else self.content(*source_files(entry))
 
+    def pixel_content(self, name: str) -> str:
+        """A digest of a video's frames alone, if its source also contains labels; else empty."""
+        if (entry := self.entry(name)).kind != "tapvid":
+            return ""
+        if (own := f"\0\0{entry.name}") not in self.digests:
+            self.digests[own] = frames_content(entry.path, entry.key, self.cache)
+        return self.digests[own]
+
     @functools.cached_property
     def _parts(self) -> dict[str, Part]:
         from everypoint.data.video.sources.identity import describe_parts
@@ -162,12 +164,6 @@ class Videos:
         return self.parent(name)[0] in self.streamed
 
     @functools.cached_property
-    def streamed_pattern(self) -> str:
-        """A regular expression for their names and those of their shots."""
-        names = (re.escape(name) + (r"(?:-shot\d+)?" if self.is_split(name) else "") for name in sorted(self.streamed))
-        return "|".join(names) or "(?!)"
-
-    @functools.cached_property
     def _working_sizes(self) -> dict[str, Size]:
         return {video: working(self.source_size(video), self._in_frames(video)) for video in self.entries}
 
@@ -189,21 +185,7 @@ class Videos:
         if not shot:
             return Size(max(2, whole.frames), whole.height, whole.width)
         try:
-            first, end = atomic.read_json(self.path(video, "shots", file="shots.json"))["shots"][shot - 1]
-        except (ArtifactError, KeyError, IndexError):  # not there yet, or damaged: then its own job reports it
+            first, end = atomic.read_json(self.listing_of(video) or "")["shots"][shot - 1]
+        except (ArtifactError, OSError, KeyError, IndexError):  # not there yet, or damaged: then its own job reports it
             return whole
         return Size(max(2, end - first), whole.height, whole.width)
-
-    def cuts(self, name: str) -> tuple[int, list[int]]:
-        """The number of frames and the cuts that reading a video has found; no cuts until then."""
-        path = Path(self.path(name, "frames", file="video.json"))
-        return _cuts(path.absolute(), *stamp_of(path))
-
-
-@functools.lru_cache(maxsize=64)  # every job of a long video asks
-def _cuts(path: Path, *_stamp: int) -> tuple[int, list[int]]:
-    try:
-        meta = atomic.read_json(path)
-        return meta["frames"], meta["cuts"]
-    except (ArtifactError, KeyError, TypeError):  # not there yet, or damaged: then its own job reports it
-        return 0, []

@@ -8,12 +8,10 @@ from __future__ import annotations
 import importlib.util
 import logging
 import sys
-from collections.abc import Callable, Collection, Iterable, Iterator
-from operator import attrgetter
+from collections.abc import Callable, Collection, Iterator
 from typing import Any
 
 from everypoint.config.applications.segmentation import Segmentation
-from everypoint.config.base import Options
 from everypoint.config.depth import DepthAnything, ZoeDepth
 from everypoint.config.features import Vit
 from everypoint.config.matches import CotrackerOptions
@@ -24,18 +22,21 @@ from everypoint.data.assets.fetch import first_address, is_at_hand, is_offline, 
 from everypoint.data.assets.registry import Asset, registry
 from everypoint.errors import AssetError, ends_with_a_sentence
 from everypoint.pipeline.plan.plan import Plan, expanded
+from everypoint.pipeline.stages.framework import keys
+from everypoint.pipeline.stages.framework.declaration import Step
 from everypoint.pipeline.stages.framework.keys import has_optional_weights, is_optional
-from everypoint.pipeline.stages.framework.registry import all_stages
 from everypoint.trackers.trained.cotracker.install import CURE
 
-Stages = Collection[tuple[str, str]]  # of jobs, each with its key or preset
+Stages = Collection[tuple[str, str]]  # of jobs, each with the name of its method or preset
+OF_ALL = ("optimize", "tracks")  # the stages per preset that do not depend on the files beside a video
 
 logger = logging.getLogger(__name__)
 
 
 def every_stage(plan: Plan) -> list[tuple[str, str]]:
     """All jobs of a plan that may load weights."""
-    return [(job.stage, job.key) for recipe in plan.recipes.values() for job in recipe.jobs]
+    steps = (step for steps in plan.examples.values() for step in steps)
+    return [(step.stage.name, step.name) for step in steps if step.stage.per == "method" or step.stage.name in OF_ALL]
 
 
 def weights_of(plan: Plan, stages: Stages) -> list[str]:
@@ -59,19 +60,17 @@ def _is_optional(plan: Plan, stages: Stages, name: str) -> bool:
 
 def _used(plan: Plan, stages: Stages) -> Iterator[tuple[str, Any]]:
     """The names of all weights that these jobs load, each with the options that name it."""
-    stages = list(stages)
-    if ("shots", "") in stages:  # the jobs that follow are not known yet
-        stages += every_stage(plan)
-    for part in (part for stage, key in stages for part in _parts(plan, stage, key)):
-        yield from ((name, attrgetter(of)(part) if of else part) for of, name in part.weights_used() if name)
+    return (used for step in _steps(plan, stages) for used in keys.weights_of(step))
 
 
-def _parts(plan: Plan, name: str, key: str) -> Iterable[Options]:
-    """The options of the methods that a job runs itself; none for the rules that are no stage of a video."""
-    if (stage := all_stages().get(name)) is None:
-        return ()
-    job: Any = plan.recipes[key].job(stage.whole) if stage.per == "preset" else plan.jobs[stage.whole].get(key)
-    return stage.weights(plan.config, job)
+def _steps(plan: Plan, stages: Stages) -> list[Step]:
+    """An example of each of these jobs."""
+    stages = {*stages, *(every_stage(plan) if ("shots", "") in stages else ())}  # those that follow are not known yet
+    stages |= {("long_tracks", name) for stage, name in stages if stage == "networks"}
+    steps = [step for steps in plan.examples.values() for step in steps]
+    fits = [step for step in steps if step.stage.name == "optimize" and ("window", step.name) in stages]
+    inner = [one for fit in fits for one in fit.with_inputs() if one.name]
+    return [step for step in steps if (step.stage.name, step.name) in stages] + inner
 
 
 def finding_optional_weights(assets: str | None, *, download: bool) -> Callable[[], bool]:
@@ -97,7 +96,7 @@ def _announce_download(item: Asset) -> None:
 def packages_of(plan: Plan, stages: Stages) -> list[Package]:
     """The optional packages that these jobs import."""
     packages = [COTRACKER] if any(isinstance(method, CotrackerOptions) for _, method in _used(plan, stages)) else []
-    models = [plan.jobs["optimize"][key].of.model for stage, key in stages if stage in ("optimize", "window")]
+    models = [step.options.model for step in _steps(plan, stages) if step.stage.name == "optimize"]
     if any(
         (model.nvp.code, model.nvp.hash_grid) == ("hash", "tinycudann") for model in models if hasattr(model, "nvp")
     ):

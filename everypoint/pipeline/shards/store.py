@@ -27,7 +27,7 @@ from everypoint.pipeline.dataset.layout import DONE, UNFINISHED, Layout
 from everypoint.pipeline.dataset.stage_tables import Columns, read_columns, stage_file, write_columns
 from everypoint.pipeline.dataset.track_files import CLIPS_PER_FILE, keys_in, read_tracks, write_tracks
 from everypoint.pipeline.plan.shards.stored import is_modified, previous_path, stored_stages
-from everypoint.pipeline.stages.framework.registry import all_stages
+from everypoint.pipeline.stages.framework.declaration import all_stages
 
 KEEPS_TRACKS = "keeps_tracks"  # in the row of a try: if that fails, the clip keeps its finished tracks
 

@@ -26,11 +26,10 @@ from everypoint.pipeline.clip.opening import open_footage
 from everypoint.pipeline.dataset.clip_tables import columns_of
 from everypoint.pipeline.dataset.layout import FAILED
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.plan.preset_jobs import recipe_of
 from everypoint.pipeline.plan.shards.tasks import Task
 from everypoint.pipeline.stages import shots
+from everypoint.pipeline.stages.chain import Chain
 from everypoint.pipeline.stages.frames import shot_options
-from everypoint.pipeline.stages.framework.registry import shard_steps
 from everypoint.pipeline.stages.framework.runner import Runner
 from everypoint.pipeline.stages.framework.video import Video
 
@@ -52,8 +51,8 @@ class ClipRunner:
 
     def __init__(self, config: Mapping[str, Any], preset: str, device: str, threads: int, scratch: Path) -> None:
         self._config = parse_config(config).model_copy(update={"device": device})
-        self._recipe = recipe_of(preset, runs_of(self._config))
-        self._preset, self._threads = self._recipe.preset, threads
+        self._name, self._runs = preset, runs_of(self._config)
+        self._preset, self._threads = self._runs[preset].preset, threads
         self._output, self._folder = scratch / "tracks.npz", scratch / "clip"
         prepare(device, threads, network=self._preset.needs_device or self._preset.uses_torch)
 
@@ -84,7 +83,7 @@ class ClipRunner:
     def _shots_of(self, task: Task) -> Path:
         """The file that lists the shots of a video. They are searched once for all of them."""
         if not (path := self._output.with_name("shots") / f"{task.entry.name}.json").exists():
-            shots.run(entry=task.entry, options=task.options.frames, output=str(path))
+            shots.run(entry=task.entry, options=task.options.applied(self._config).frames, output=path)
         return path
 
     def track(self, opened: OpenedClip) -> dict[str, Any]:
@@ -94,7 +93,7 @@ class ClipRunner:
             if isinstance(self._preset, ModelPreset):
                 from everypoint.pipeline.plan.in_process import warn_of_fit
 
-                warn_of_fit(footage, self._recipe.name, self._preset)
+                warn_of_fit(footage, self._name, self._preset)
             return self._run_stages(opened) | {"shots": opened.shots}
         except (InputError, TrainingError) as error:  # the other shots of its video are still to be tracked
             return {"status": FAILED, "cause": shown(error), "shots": opened.shots}
@@ -108,9 +107,9 @@ class ClipRunner:
     @retried
     def _run_stages(self, opened: OpenedClip) -> dict[str, Any]:
         store = Store.of(self._folder, self._config.store) if self._config.store else None
-        runner = Runner(opened.footage, self._folder, self._threads, store, table=None)
-        steps = shard_steps(Video.of(opened.footage, opened.task.shot), self._recipe)
-        paths = {step.stage.name: runner.made(step) for step in steps}
+        runner = Runner(opened.footage, self._folder, self._threads, store, table=False)
+        steps = Chain(Video.of(opened.footage, opened.task.shot), self._runs).of_shard(self._name)
+        paths = {step.stage.name: str(runner.made(step)) for step in steps}
         tracks = load_tracks(paths["tracks"])
         if tracks.meta.get("semantic") == "not searched":  # the tracker itself warns only once per process
             logger.warning("DINOv2 had no weights, so lost points were not searched.")

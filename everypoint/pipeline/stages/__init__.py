@@ -1,12 +1,11 @@
-"""One module per rule of the workflow. Each has three members:
+"""The stages, one module each, and ``chain``, which connects them. A stage's module has three members:
 
-* ``run(...)`` opens files, calls the library and publishes files. Its arguments have the names of the stage's inputs,
-  outputs, options and arguments; see :func:`everypoint.pipeline.jobs.job.arguments_of`.
-* ``STAGE`` declares these, with the user's files, weights, device and cost; see ``declaration``. The rules, shards,
-  estimates and downloads all follow from it.
+* ``run(...)`` is a typed function of its options and its named files. Its key is derived from these arguments, and
+  its command line from their names and types. It gets nothing else of the configuration or of the user's folder.
+* ``STAGE`` names its outputs, and tells what it costs; see ``framework/declaration.py``.
 * ``VERSION`` is raised when the stage would now write something else. Its results and all later ones are then made
   again, so raise that of an expensive stage only to correct it.
 
-``applications/`` has the stages that apply finished tracks. ``framework/`` declares the stages, finds them, and runs
-them in one process. Modules import torch and the like inside ``run``, since planning reads every declaration.
+``applications/`` has the stages that apply finished tracks. Modules import torch and the like inside ``run``, since
+planning reads every declaration.
 """

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -12,13 +11,13 @@ from everypoint.base.artifacts.runs.fit_log import SCORES
 from everypoint.base.artifacts.stored_tracks import load_tracks
 from everypoint.base.artifacts.video import load_meta
 from everypoint.config.sections import EvaluateOptions
-from everypoint.pipeline.stages.framework.declaration import Frames, Stage, Step
+from everypoint.pipeline.stages.framework.declaration import Stage, Step
 
 VERSION = 2
 
 
 def run(
-    *, tracks: str, annotations: str, frames: str, options: Mapping[str, Any], video: str, preset: str, output: str
+    *, tracks: Path, annotations: Path, meta: Path, options: EvaluateOptions, video: str, preset: str, output: Path
 ) -> None:
     """Write ``metrics.json``: the scores of every query mode with the protocol they were measured under."""
     from everypoint.data.video.datasets.registry import READERS
@@ -27,12 +26,11 @@ def run(
     from everypoint.evaluate.joints import evaluate_joints
     from everypoint.evaluate.protocol import evaluate_tracks
 
-    chosen = EvaluateOptions.model_validate(dict(options))
-    truth, meta = atomic.load_npz(annotations), load_meta(Path(frames).parent)
+    truth, described = atomic.load_npz(annotations), load_meta(meta.parent)
     labels = {name.removeprefix("labels/"): array for name, array in truth.items() if name.startswith("labels/")}
     if labels:
         reader = READERS[str(truth["dataset"])]
-        scores = evaluate_dataset(load_tracks(tracks), reader, reader.labels_type(**labels), meta.original_size)
+        scores = evaluate_dataset(load_tracks(tracks), reader, reader.labels_type(**labels), described.original_size)
     elif "area" in truth:
         joints = Joints(truth["points"].swapaxes(0, 1), ~truth["occluded"].T, truth["area"])
         scores = evaluate_joints(load_tracks(tracks), joints)
@@ -41,9 +39,9 @@ def run(
             load_tracks(tracks),
             truth["points"],
             truth["occluded"],
-            chosen.query_modes,
-            chosen.query_stride,
-            working_size=meta.size,
+            options.query_modes,
+            options.query_stride,
+            working_size=described.size,
         )
     scores["protocol"] |= {"dataset": str(truth["dataset"])} if "dataset" in truth else {}
     scores |= {"rendered": True} if truth.get("rendered") else {}
@@ -58,13 +56,4 @@ def _columns(step: Step, path: str) -> dict[str, Any]:
     return {name: scores.get(name) for name in SCORES} | {"evaluation": json.dumps(evaluation)}
 
 
-STAGE = Stage(
-    __name__,
-    per="preset",
-    wanted=lambda step: step.video.is_annotated,
-    frames=Frames.NONE,
-    inputs={"frames": "frames/video.json", "annotations": "queries/annotations.npz", "tracks": "tracks"},
-    outputs={"metrics": "metrics.json"},
-    options={"options": lambda step: step.config.evaluate.depends()},
-    columns=_columns,
-)
+STAGE = Stage(__name__, per="preset", outputs=("metrics.json",), columns=_columns)

@@ -2,55 +2,51 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
 from everypoint.base.artifacts.video import load_frames
-from everypoint.config.base import method_from
 from everypoint.config.features import FeatureMethod
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.jobs.shards import shard_of, shard_range
-from everypoint.pipeline.stages.framework.declaration import JOB_OPTIONS, Role, Stage
+from everypoint.pipeline.jobs.parts import part_of, part_range
+from everypoint.pipeline.stages.framework.declaration import Role, Stage
 
 VERSION = 1
 
 
 def run(
     *,
-    frames: str,
-    options: Mapping[str, Any],
-    output: str,
+    frames: Path,
+    options: FeatureMethod,
+    output: Path,
     device: str,
     threads: int,
-    shard: str = "1of1",
-    parts: Sequence[str] = (),
+    part: str = "",
+    parts: Sequence[Path] = (),
 ) -> None:
     """Write ``features.npy``, float16 [T, h, w, C], covering the frame.
 
-    ``shard`` chooses part of the frames. With ``parts``, the files of all shards, these are joined and nothing is
-    computed.
+    ``part`` chooses some of the frames. With ``parts``, the files of all parts, these are only joined.
     """
     from everypoint.correspondences.features.stored import compute_features, join_features
 
     if parts:
         join_features(parts, output)
         return
-    images = load_frames(Path(frames).parent)
-    chosen = shard_range(len(images), *shard_of(shard))
-    method = method_from(FeatureMethod, options)
-    compute_features(images[chosen.start : chosen.stop], method, Path(output), prepare(device, threads))
+    images = load_frames(frames.parent)
+    chosen = part_range(len(images), *part_of(part or "1of1"))
+    compute_features(images[chosen.start : chosen.stop], options, output, prepare(device, threads))
 
 
 STAGE = Stage(
     __name__,
-    per="key",
+    per="method",
     role=Role.EXPENSIVE,
-    outputs={"features": "features.npy", "description": "features.json"},
-    options=JOB_OPTIONS,
-    weights=lambda _, job: [job.of],
+    outputs=("features.npy", "features.json"),
+    unkeyed=("parts",),
+    weights=lambda step: [step.options],
     gpu_speed=60.0,
-    needs_device=lambda step: step.job.of.needs_device,
-    cost=lambda step: step.job.of.cost(step.video.size),
+    needs_device=lambda step: step.options.needs_device and not step.parts,
+    cost=lambda step: step.options.cost(step.video.size),
     imports=("torch",),
 )

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
 import numpy as np
 
@@ -15,8 +14,7 @@ from everypoint.config.sections import FramesOptions
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 from everypoint.pipeline.jobs import costs
-from everypoint.pipeline.stages.framework.declaration import ENTRY, SHOT, Frames, Role, Stage, Step
-from everypoint.pipeline.stages.framework.video import source_files
+from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step
 
 VERSION = 4
 PIXELS_VERSION = 1  # counts for expensive stages in place of VERSION: raising it fits all models again
@@ -34,13 +32,11 @@ def shot_options(options: FramesOptions, shots: str | Path, number: int) -> Fram
     return options.model_copy(update=part)
 
 
-def reading(entry: Entry, options: Mapping[str, Any], shots: str | None, shot: int) -> Read:
+def reading(entry: Entry, options: FramesOptions, shots: Path | None, shot: int) -> Read:
     """The function that decodes one entry, or one shot of it, and logs what it has found."""
     from everypoint.data.video.decoding.decode import stream_frames
 
-    chosen = FramesOptions.model_validate(dict(options))
-    if shots:
-        chosen = shot_options(chosen, shots, shot)
+    chosen = shot_options(options, shots, shot) if shots else options
 
     def read(keep: Callable[[np.ndarray], None]) -> VideoMeta:
         meta = stream_frames(entry, chosen, keep)
@@ -52,17 +48,15 @@ def reading(entry: Entry, options: Mapping[str, Any], shots: str | None, shot: i
     return read
 
 
-def run(*, entry: Entry, options: Mapping[str, Any], output: str, shots: str | None = None, shot: int = 0) -> None:
+def run(*, entry: Entry, options: FramesOptions, output: Path, shots: Path | None = None, shot: int = 0) -> None:
     """Decode one entry, or one shot of it, into the folder of ``output`` (``frames.npy`` and ``video.json``)."""
-    write_video(Path(output).parent, reading(entry, options, shots, shot))
+    write_video(output.parent, reading(entry, options, shots, shot))
 
 
-def _options(step: Step) -> dict[str, Any]:
-    """The section frames, without keys that others override."""
-    options = step.config.frames
-    unread = {"max_side"} if options.resize is not None else set()
-    unread |= {"cut_threshold"} if options.on_cut == "ignore" else set()
-    return {name: value for name, value in options.depends().items() if name not in unread}
+def _ignored(step: Step) -> list[str]:
+    """The options that others override."""
+    options = step.options
+    return ["frames.max_side"] * (options.resize is not None) + ["frames.cut_threshold"] * (options.on_cut == "ignore")
 
 
 def _corrections(step: Step) -> int:
@@ -77,13 +71,10 @@ def _corrections(step: Step) -> int:
 STAGE = Stage(
     __name__,
     role=Role.DECODING,
+    outputs=("frames.npy", "video.json"),
+    shown=("video.json",),
+    ignored=_ignored,
     corrections=_corrections,
-    frames=Frames.NONE,
-    inputs={"shots": "shots"},
-    outputs={"frames": "frames.npy", "meta": "video.json"},
-    targets=lambda _: ["video.json"],
-    options={"options": _options},
-    files=lambda step: source_files(step.entry),
-    arguments=ENTRY | SHOT,
+    former=lambda _, parts: parts | {"pixels": None} if parts["pixels"] else None,  # a pickle counted as a whole
     cost=lambda step: costs.frames(step.video.size, step.video.source_size),
 )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -10,16 +10,16 @@ import numpy as np
 
 from everypoint.base.artifacts.read_errors import retried
 from everypoint.base.artifacts.runs.notes import noted
-from everypoint.config.depth import DepthFiles
+from everypoint.config.applications.measure import Lens
+from everypoint.config.applications.reconstruction import GeometryOptions
 from everypoint.config.load import read_measure
 from everypoint.data.video.sources.discover import Entry
-from everypoint.data.video.sources.user_files import user_paths
 from everypoint.errors import ConfigError
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.geometry import reconstructed
 from everypoint.pipeline.clip.objects import objects_in
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.stages.framework.declaration import ENTRY, Frames, Stage, Step
+from everypoint.pipeline.stages.framework.declaration import Stage, Step, UserFile
 from everypoint.pipeline.stages.framework.video import job_footage
 
 VERSION = 3
@@ -27,29 +27,26 @@ VERSION = 3
 
 def run(
     *,
-    entry: Entry,
-    options: Mapping[str, Any],
-    lens: Mapping[str, Any] | None,
-    meta: str,
-    output: str,
+    meta: Path,
+    options: GeometryOptions,
+    output: Path,
     device: str,
     threads: int,
-    frames: str | None = None,
-    objects: str | None = None,
+    lens: Lens | None = None,
+    objects: Path | None = None,
+    depth_files: Sequence[UserFile] = (),
+    frames: Path | None = None,
+    entry: Entry | None = None,
     footage: Footage | None = None,
 ) -> None:
-    """Write ``geometry.npz`` (``output``), and ``depth.npy`` and ``moving.npy`` beside it."""
+    """Write ``geometry.npz`` (``output``), and ``depth.npy`` and ``moving.npy`` beside it.
+
+    ``depth_files`` are the folders that ``options.depth`` names. A lens beside the video replaces ``lens``.
+    """
     footage = job_footage(footage, meta, frames, entry, device=device, geometry=options, measure={"lens": lens})
     prepare(device, threads, network=footage.config.geometry.needs_device)
-    with noted(Path(output).parent):
-        reconstructed(footage, objects_in(objects, footage.meta)).save(Path(output).parent)
-
-
-def _depth_files(step: Step) -> list[Path]:
-    depth, video = step.config.geometry.depth, step.video
-    return (
-        user_paths(depth.folder or "", video.parent, video.entry, depth=True) if isinstance(depth, DepthFiles) else []
-    )
+    with noted(output.parent):
+        reconstructed(footage, objects_in(objects, footage.meta)).save(output.parent)
 
 
 def _lens_beside(step: Step) -> dict[str, Any]:
@@ -69,21 +66,13 @@ def _cameras(path: str) -> dict[str, np.ndarray]:
 
 STAGE = Stage(
     __name__,
-    wanted=lambda step: step.config.geometry.enabled,
-    frames=Frames.ON_DEMAND,
-    inputs={"objects": "objects"},
-    outputs={"cameras": "geometry.npz", "depth": "depth.npy", "moving": "moving.npy"},
-    targets=lambda _: ["geometry.npz"],
-    options={
-        "options": lambda step: step.config.geometry.depends(),
-        "lens": lambda step: step.config.measure.depends()["lens"],
-    },
-    files=_depth_files,
+    outputs=("geometry.npz", "depth.npy", "moving.npy"),
+    shown=("geometry.npz",),
+    unkeyed=("measure",),
     excerpt=_lens_beside,
-    arguments=ENTRY,
-    weights=lambda config, _: [config.geometry],
+    weights=lambda step: [step.options],
     gpu_speed=60.0,
-    needs_device=lambda step: step.config.geometry.needs_device,
-    cost=lambda step: step.config.geometry.cost(step.video.size),
+    needs_device=lambda step: step.options.needs_device,
+    cost=lambda step: step.options.cost(step.video.size),
     table=_cameras,
 )

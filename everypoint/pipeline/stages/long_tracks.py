@@ -21,8 +21,7 @@ from everypoint.errors import InputError
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
 from everypoint.pipeline.stages.filter import FLOWS, TRACKS
-from everypoint.pipeline.stages.framework.declaration import JOB, JOB_OPTIONS, SEED, Role, Stage
-from everypoint.pipeline.stages.framework.job import Job
+from everypoint.pipeline.stages.framework.declaration import Role, Stage
 
 if TYPE_CHECKING:
     from everypoint.motion.inputs.sources.base import SparseVideo
@@ -32,24 +31,23 @@ VERSION = 6
 
 def run(
     *,
-    frames: str,
-    job: Job,
-    seed: int,
-    output: str,
+    frames: Path,
+    options: ModelPreset,
+    output: Path,
     device: str,
     threads: int,
-    flow: Sequence[str] = (),
-    features: str | None = None,
-    source_tracks: Sequence[str] = (),
-    masks: str | None = None,
-    networks: str | None = None,
+    seed: int = 0,
+    flow: Sequence[Path] = (),
+    source_tracks: Sequence[Path] = (),
+    masks: Path | None = None,
+    features: Path | None = None,
+    networks: Path | None = None,
 ) -> None:
     """Write ``long_tracks.npz``.
 
-    ``job`` holds the preset. ``flow`` lists the shards of stored flows, and ``source_tracks`` the files of other
-    trackers. The stage filter has made their ``masks``. ``networks`` is the folder of that stage, if it has run.
+    ``flow`` lists the parts of stored flows, and ``source_tracks`` the files of other trackers. The stage filter has
+    made their ``masks``. ``networks`` is the folder of that stage, if it has run.
     """
-    preset: ModelPreset = job.of
     video = open_video(frames)
     place = prepare("cpu" if networks else device, threads)
 
@@ -59,18 +57,18 @@ def run(
     from everypoint.motion.inputs.long_tracks.flows import FilteredFlows
     from everypoint.motion.inputs.long_tracks.networks import Networks, StoredNetworks
 
-    outputs = StoredNetworks(video, preset, Path(networks)) if networks else Networks(video, preset, place)
+    outputs = StoredNetworks(video, options, networks) if networks else Networks(video, options, place)
     passed = atomic.load_npz(masks) if masks else {}
-    store = FlowStore([Path(shard) for shard in flow])
-    flows = FilteredFlows(store, FlowMasks(passed[FLOWS], store)) if flow else preset.flow
+    store = FlowStore(list(flow))
+    flows = FilteredFlows(store, FlowMasks(passed[FLOWS], store)) if flow else options.flow
     given = ((atomic.load_npz(path, ["xy"])["xy"], passed[TRACKS.format(n)]) for n, path in enumerate(source_tracks))
     maps = load_features(features) if features else None
     save_long_tracks(output, long_tracks_of(outputs, flows, given, maps, seed, threads))
 
 
-def open_video(frames: str, file: Path | None = None) -> SparseVideo:
+def open_video(frames: Path, file: Path | None = None) -> SparseVideo:
     """The stored frames with the user's file of tracks. Raises :class:`InputError` for a video that is too long."""
-    folder = Path(frames).parent
+    folder = frames.parent
     meta = load_meta(folder)
     if meta.frames > MOST_FRAMES:  # the plan has relied on the header
         why = f"it has {meta.frames} frames, more than its header states"
@@ -89,13 +87,14 @@ def networks_of(preset: ModelPreset) -> list[Options]:
 
 STAGE = Stage(
     __name__,
-    per="key",
+    per="method",
     role=Role.EXPENSIVE,
-    inputs={"flow": "flow", "features": "features", "source_tracks": "source_tracks", "masks": "filter"},
-    outputs={"long_tracks": "long_tracks.npz"},
-    options=JOB_OPTIONS | SEED,
-    arguments=JOB,
-    weights=lambda _, job: networks_of(job.of),
-    cost=lambda step: costs.long_tracks(step.video.size, step.job.of),
+    outputs=("long_tracks.npz",),
+    sections=lambda _: ("long_tracks", "flow", "features", "semantic"),
+    ignored=lambda _: ("long_tracks.losses",),
+    unkeyed=("networks",),
+    methods=lambda step: filter(None, (step.options.flow, step.options.track_features)),
+    weights=lambda step: networks_of(step.options),
+    cost=lambda step: costs.long_tracks(step.video.size, step.options),
     imports=("everypoint.motion.fit", "everypoint.trackers.clip"),
 )

@@ -2,42 +2,40 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.flows import FlowStore
 from everypoint.base.artifacts.matches import load_matches, save_matches
+from everypoint.base.artifacts.runs.result import without_key
 from everypoint.base.artifacts.video import load_frames, load_meta
-from everypoint.config.matches import MatchOptions
+from everypoint.config.trackers import ModelPreset
 from everypoint.motion.inputs.depth.prior import load_depth
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.stages.framework.declaration import JOB_OPTIONS, SEED, Role, Stage
+from everypoint.pipeline.stages.framework.declaration import Role, Stage
 
 VERSION = 2
 
 
 def run(
     *,
-    meta: str,
-    options: Mapping[str, Any],
-    seed: int,
-    output: str,
-    statistics: str,
+    frames: Path,
+    options: ModelPreset,
+    output: Path,
     device: str,
     threads: int,
-    flow: Sequence[str] = (),
-    features: str | None = None,
-    frames: str | None = None,
-    depth: str | None = None,
-    sparse: Sequence[str] = (),
+    seed: int = 0,
+    features: Path | None = None,
+    flow: Sequence[Path] = (),
+    depth: Path | None = None,
+    sparse: Sequence[Path] = (),
 ) -> None:
     """Write ``matches.npz`` and, as ``filter.json``, what share of the pixels was kept at each gap.
 
-    ``options`` has the keys ``matches``, see :class:`MatchOptions`, and ``appearance_threshold`` of sparse rows.
-    ``flow`` lists the shards of the flows and ``sparse`` the tables of sparse sources; either may be empty. Only the
+    ``flow`` lists the parts of the flows and ``sparse`` the tables of sparse sources; either may be empty. Only the
     mask of ``depth`` counts.
     """
     from everypoint.correspondences.features.stored import load_features
@@ -45,36 +43,38 @@ def run(
     from everypoint.correspondences.filter.table import build_matches
     from everypoint.correspondences.filter.video import MatchVideo, feature_maps
 
-    video, place = load_meta(Path(meta).parent), prepare(device, threads)
+    video, place = load_meta(frames.parent), prepare(device, threads)
     maps = load_features(features) if features else None
     tables = [load_matches(path) for path in sparse]
-    taken, threshold = sum(map(len, tables)), options["appearance_threshold"]
+    taken, threshold = sum(map(len, tables)), options.sparse.appearance_threshold
     if threshold is not None and maps is not None:
         tables = [chosen_rows(of, alike_rows(of, feature_maps(maps, video.size, place), threshold)) for of in tables]
-    kept: dict[str, Any] = {"options": dict(options["matches"])}
+    kept: dict[str, Any] = {"options": options.matches.depends() if flow else {}}
     if flow:
-        store, rules = FlowStore([Path(folder) for folder in flow]), MatchOptions.model_validate(kept["options"])
+        store, rules = FlowStore(list(flow)), options.matches
         store.check_all(threads)
-        images = load_frames(Path(frames).parent) if frames else None
+        images = load_frames(frames.parent)
         mask = load_depth(depth)[1] if depth else None
         dense, kept = build_matches(
             MatchVideo(store, maps, rules, place, images, mask), seed, frames=video.frames, taken=taken
         )
         tables = [dense, *tables]
-    sources = ["flow"] * bool(flow) + [Path(path).parent.name for path in sparse]
+    sources = ["flow"] * bool(flow) + [without_key(path.parent.name) for path in sparse]
     table = tables[0] if flow and not sparse else join_tables(tables, video.size, video.frames)
-    atomic.write_json(statistics, kept | {"sources": dict(zip(sources, map(len, tables), strict=True))})
+    atomic.write_json(
+        output.with_name("filter.json"), kept | {"sources": dict(zip(sources, map(len, tables), strict=True))}
+    )
     save_matches(output, table)
 
 
 STAGE = Stage(
     __name__,
-    per="key",
+    per="method",
     role=Role.EXPENSIVE,
-    inputs={"features": "features", "flow": "flow", "depth": "depth", "sparse": "sparse"},
-    outputs={"matches": "matches.npz", "statistics": "filter.json"},
-    options=JOB_OPTIONS | SEED,
+    outputs=("matches.npz", "filter.json"),
+    sections=lambda _: ("matches", "sparse.appearance_threshold"),
+    methods=lambda _: (),
     gpu_speed=15.0,
-    cost=lambda step: costs.matches(step.video.size, step.job.of),
+    cost=lambda step: costs.matches(step.video.size, step.options),
     imports=("torch",),
 )

@@ -6,36 +6,34 @@ laptop and a cluster without new fits.
 
 from __future__ import annotations
 
+import dataclasses
 from pathlib import Path
 
+from everypoint.config.trackers import ModelPreset
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.stages.framework.declaration import JOB, JOB_OPTIONS, Role, Stage
-from everypoint.pipeline.stages.framework.job import Job
+from everypoint.pipeline.stages import long_tracks
 from everypoint.pipeline.stages.long_tracks import VERSION as VERSION
-from everypoint.pipeline.stages.long_tracks import networks_of, open_video
+from everypoint.pipeline.stages.long_tracks import open_video
 
 
-def run(*, frames: str, job: Job, output: str, device: str, threads: int) -> None:
+def run(*, frames: Path, options: ModelPreset, output: Path, device: str, threads: int) -> None:
     """Write the outputs of ResNet and DINOv2 into the folder ``output``."""
     video = open_video(frames)
     place = prepare(device, threads)
 
     from everypoint.motion.inputs.long_tracks.networks import Networks
 
-    Networks(video, job.of, place).write_all(Path(output))
+    Networks(video, options, place).write_all(output)
 
 
-STAGE = Stage(
-    __name__,
-    per="key",
-    role=Role.EXPENSIVE,
+STAGE = dataclasses.replace(
+    long_tracks.STAGE,
+    module=__name__,
     part_of="long_tracks",
     kept=(),
-    options=JOB_OPTIONS,
-    arguments=JOB,
-    weights=lambda _, job: networks_of(job.of),
+    imports=(),
     gpu_speed=30.0,
     needs_device=lambda step: step.cost().seconds > 0,
-    cost=lambda step: costs.networks(step.video.size, step.job.of),
+    cost=lambda step: costs.networks(step.video.size, step.options),
 )

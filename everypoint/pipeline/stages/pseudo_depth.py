@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import numpy as np
 
 from everypoint.base.artifacts import atomic
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.stages.framework.declaration import Frames, Role, Stage
+from everypoint.pipeline.stages.framework.declaration import Role, Stage
 
 VERSION = 1
 
 
-def run(*, model: str, output: str, device: str, threads: int) -> None:
+def run(*, model: Path, output: Path, device: str, threads: int) -> None:
     """Write ``pseudo_depth.npy``, uint8 [T, h, w], whose cells tile the frame; 255 is nearest."""
     from everypoint.motion.files import load_model
     from everypoint.motion.windows import nearness_of
@@ -25,11 +27,8 @@ STAGE = Stage(
     __name__,
     per="preset",
     role=Role.PRESENTATION,
-    wanted=lambda step: step.config.overlay.enabled and step.other("optimize").is_wanted(),
-    frames=Frames.NONE,
-    inputs={"model": "optimize"},
-    outputs={"pictures": "pseudo_depth.npy"},
+    outputs=("pseudo_depth.npy",),
     gpu_speed=60.0,
-    cost=lambda step: costs.pseudo_depth(step.video.size, step.recipe.preset),
+    cost=lambda step: costs.pseudo_depth(step.video.size, step.preset),
     imports=("torch",),
 )

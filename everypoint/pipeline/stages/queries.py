@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -17,7 +16,6 @@ from everypoint.base.artifacts.video import VideoMeta, load_frames, load_meta
 from everypoint.config.cost import NOTES, Cost
 from everypoint.config.sections import EvaluateOptions, QueryOptions
 from everypoint.data.points.formats.deeplabcut import surroundings
-from everypoint.data.points.units import names_a_length
 from everypoint.data.video.datasets.base import Reader
 from everypoint.data.video.datasets.registry import reader_of, scored_labels
 from everypoint.data.video.paths import shown
@@ -28,7 +26,7 @@ from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.objects import objects_in
 from everypoint.pipeline.clip.queries import Queries, grid_in_masks, grid_queries, masks_of, place_points, refill_of
 from everypoint.pipeline.jobs import costs
-from everypoint.pipeline.stages.framework.declaration import ENTRY, SHOT, Frames, Inputs, Stage, Step
+from everypoint.pipeline.stages.framework.declaration import Stage, Step
 
 VERSION = 3
 LABELS_MB_PER_SECOND = 30.0  # of the memory that reading a data set's labels takes
@@ -115,20 +113,20 @@ def _write_dataset(reader: Reader, entry: Entry, meta: VideoMeta, options: Evalu
     atomic.write_json(folder / "query_frames.json", sorted({int(t) for t in queries[:, 0]}))
 
 
-def _frames(entry: Entry, meta: VideoMeta, folder: Path) -> Any:
+def _frames(entry: Entry, meta: VideoMeta, stored: Path | None) -> Any:
     from everypoint.data.video.lazy import LazyFrames
 
-    return load_frames(folder, verify=False) if (folder / "frames.npy").is_file() else LazyFrames(entry, meta)
+    return load_frames(stored.parent, verify=False) if stored else LazyFrames(entry, meta)
 
 
-def _check_against_video(path: Path, entry: Entry, meta: VideoMeta, frames_folder: Path) -> None:
+def _check_against_video(path: Path, entry: Entry, meta: VideoMeta, frames: Any) -> None:
     """Refuse the user's annotations in ``path`` if a cheap flow shows that they have been misread."""
     from everypoint.correspondences.flow.agreement import FlowReference
     from everypoint.data.video.annotations import load_annotations
     from everypoint.data.video.frame_names import FrameNames
     from everypoint.evaluate.video_check import check_annotations_follow
 
-    flow = FlowReference(_frames(entry, meta, frames_folder), meta.cuts)
+    flow = FlowReference(frames, meta.cuts)
     count = FrameNames(entry).count
     check_annotations_follow(shown(path.name), *load_annotations(path, count), flow, meta, count)
 
@@ -136,70 +134,57 @@ def _check_against_video(path: Path, entry: Entry, meta: VideoMeta, frames_folde
 def run(
     *,
     entry: Entry,
-    options: Mapping[str, Any],
-    evaluate: Mapping[str, Any],
-    frames: str,
-    output: str,
+    meta: Path,
+    options: QueryOptions,
+    output: Path,
+    evaluate: EvaluateOptions | None = None,
+    seed: int = 0,
+    frames: Path | None = None,
+    objects: Path | None = None,
     shot: int = 0,
-    objects: str | None = None,
     footage: Footage | None = None,
 ) -> None:
     """Write ``queries.npz``, ``annotations.npz``, ``query_frames.json`` and notes into the folder of ``output``."""
-    folder = Path(output).parent
-    meta = load_meta(Path(frames).parent)
-    options = dict(options)
-    seed = options.pop("seed", 0)
-    chosen = QueryOptions.model_validate(dict(options)), EvaluateOptions.model_validate(dict(evaluate))
+    folder, video, evaluate = output.parent, load_meta(meta.parent), evaluate or EvaluateOptions.model_validate({})
     if reader := reader_of(entry):
         with noted(folder):
-            _write_dataset(reader, entry, meta, chosen[1], folder)
+            _write_dataset(reader, entry, video, evaluate, folder)
         return
     if entry.annotations is not None and is_joints(entry.annotations):
         with noted(folder):
-            _write_joints(entry.annotations, meta, folder)
+            _write_joints(entry.annotations, video, folder)
         return
     with noted(folder):
-        (queries, ids, sets), truth, corrections, roles = collect(entry, meta, *chosen, shot=shot > 0)
+        (queries, ids, sets), truth, corrections, roles = collect(entry, video, options, evaluate, shot=shot > 0)
         arrays = set(load_arrays(entry.annotations)) if entry.annotations else set()
         rendered = "rendered" in arrays
         if entry.annotations is not None and not (rendered or "verified" in arrays):
-            _check_against_video(entry.annotations, entry, meta, Path(frames).parent)
-        refill, found, is_grid = None, objects_in(objects, meta), sets[0] == "grid"
-        mask = entry.mask if chosen[0].mask == "auto" else None
-        if (found and found.names) or (is_grid and (chosen[0].random or chosen[0].every)):  # a shot may have no objects
-            images = footage.frames if footage else _frames(entry, meta, Path(frames).parent)
-            grid = place_points(images, meta, chosen[0], masks_of(mask, entry, meta), found, seed)
+            _check_against_video(
+                entry.annotations, entry, video, footage.frames if footage else _frames(entry, video, frames)
+            )
+        refill, found, is_grid = None, objects_in(objects, video), sets[0] == "grid"
+        mask = entry.mask if options.mask == "auto" else None
+        if (found and found.names) or (is_grid and (options.random or options.every)):  # a shot may have no objects
+            images = footage.frames if footage else _frames(entry, video, frames)
+            grid = place_points(images, video, options, masks_of(mask, entry, video), found, seed)
             queries, ids, sets, refill = grid.queries, np.array(grid.ids), np.full(len(grid.ids), "grid"), grid.refill
-        elif chosen[0].refill and is_grid:
-            refill = refill_of(meta, chosen[0], masks_of(mask, entry, meta))
-        elif chosen[0].random or chosen[0].every or (chosen[0].horizon and not is_grid):
+        elif options.refill and is_grid:
+            refill = refill_of(video, options, masks_of(mask, entry, video))
+        elif options.random or options.every or (options.horizon and not is_grid):
             logger.warning("random, every and horizon do not apply to a video with its own points or ground truth")
     points, occluded = truth
     logger.info("%d queries, %d corrections, %d annotated tracks", len(queries), len(corrections.column), len(points))
-    horizon = (chosen[0].horizon or 0) if is_grid else 0
+    horizon = (options.horizon or 0) if is_grid else 0
     save_queries(folder / "queries.npz", queries, ids, sets, corrections, roles, refill, horizon)
     atomic.save_npz(folder / "annotations.npz", points=points, occluded=occluded, rendered=np.array(rendered))
     atomic.write_json(folder / "query_frames.json", sorted({int(t) for t in queries[:, 0]}))
 
 
-def _inputs(step: Step, inputs: Inputs) -> Inputs:
-    """The grid lies on the objects, unless points or a mask have been chosen."""
-    is_chosen = step.entry.queries or step.entry.mask or step.video.is_annotated
-    return {"frames": inputs["frames"]} if is_chosen or step.config.queries.mask == "ignore" else inputs
-
-
-def _files(step: Step) -> list[Path | None]:
-    entry = step.entry
-    mask = entry.mask if step.config.queries.mask != "ignore" else None
-    scale = entry.measure if entry.measure and entry.queries and names_a_length(entry.queries) else None
-    return [entry.annotations, entry.queries, mask, scale]
-
-
 def _ignored(step: Step) -> list[str]:
     """The options of the grid, if a file has the points. A shot in which it has none gets a grid."""
-    names = "grid", "query_frame", "refill", "max_points", "random", "moving", "every", "horizon", "seed"
-    has_points = step.entry.queries and step.config.frames.on_cut != "split"
-    return [f"queries.{name}" for name in names] if has_points else []
+    names = "grid", "query_frame", "refill", "max_points", "random", "moving", "every", "horizon"
+    has_points = step.entry.queries and not step.arguments.get("shot")
+    return [*(f"queries.{name}" for name in names), "seed"] if has_points else []
 
 
 def _cost(step: Step) -> Cost:
@@ -212,20 +197,9 @@ def _cost(step: Step) -> Cost:
 
 STAGE = Stage(
     __name__,
-    frames=Frames.ON_DEMAND,
-    inputs={"frames": "frames/video.json", "objects": "objects"},
-    choose_inputs=_inputs,
-    outputs={"queries": "queries.npz", "annotations": "annotations.npz", "query_frames": "query_frames.json"},
-    targets=lambda _: (),
-    options={
-        "options": lambda step: (
-            step.config.queries.depends() | ({"seed": step.seed} if step.config.queries.random else {})
-        ),
-        "evaluate": lambda step: step.config.evaluate.depends() if step.video.is_annotated else {},
-    },
-    files=_files,
+    outputs=("queries.npz", "annotations.npz", "query_frames.json"),
+    shown=(),
     excerpt=lambda step: step.entry.queries and surroundings(step.entry.queries, step.entry.path.absolute()),
     ignored=_ignored,
-    arguments=ENTRY | SHOT,
     cost=_cost,
 )

@@ -35,19 +35,16 @@ def write(
 
 
 def run(
-    *,
+    results: Path,
     made: Mapping[str, Sequence[Result]],
     presets: Mapping[str, Any],
-    options: Mapping[str, Any],
-    page: str,
-    summary: str,
+    options: ReportOptions,
     sources: Mapping[str, Entry] | None = None,
     experiment: Mapping[str, Any] | None = None,
 ) -> None:
-    """Write ``report.html`` (``page``), ``metrics.csv`` beside it and ``summary.json``, which lists what they show."""
-    results = Path(page).parent
-    videos = collect(results, made, presets, sources)
+    """Write the page, the tables and the figures, and ``report/summary.json``, which lists what they show."""
     for name in () if experiment else FILES:  # the table of an earlier run
         (results / name).unlink(missing_ok=True)
-    write(results, videos, presets, ReportOptions.model_validate(dict(options)), experiment)
-    atomic.write_json(summary, {"everypoint": __version__, "presets": list(presets), "videos": list(made)})
+    write(results, collect(results, made, presets, sources), presets, options, experiment)
+    summary = {"everypoint": __version__, "presets": list(presets), "videos": list(made)}
+    atomic.write_json(results / "report" / "summary.json", summary)

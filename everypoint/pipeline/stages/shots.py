@@ -5,30 +5,27 @@ from __future__ import annotations
 import dataclasses
 import itertools
 import logging
-from collections.abc import Mapping
-from typing import Any
+from pathlib import Path
 
 from everypoint.base.artifacts import atomic
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 from everypoint.pipeline.stages import frames
-from everypoint.pipeline.stages.framework.declaration import ENTRY
 
 VERSION = 3
 
 logger = logging.getLogger(__name__)
 
 
-def run(*, entry: Entry, options: Mapping[str, Any], output: str) -> None:
+def run(*, entry: Entry, options: FramesOptions, output: Path) -> None:
     """Write ``shots.json``: [first, end) of every shot of at least two frames, as indices of the used frames.
 
     The video is decoded for this once more than without splitting.
     """
     from everypoint.data.video.decoding.decode import stream_frames
 
-    chosen = FramesOptions.model_validate(dict(options))
-    meta = stream_frames(entry, chosen.model_copy(update={"on_cut": "warn"}), lambda frame: None)
+    meta = stream_frames(entry, options.model_copy(update={"on_cut": "warn"}), lambda frame: None)
     ranges = [(a, b) for a, b in itertools.pairwise([0, *meta.cuts, meta.frames]) if b - a >= 2]
     if not ranges:
         raise InputError(f"{entry.name} has no shot of two frames or more", cure="set on_cut to warn")
@@ -36,12 +33,4 @@ def run(*, entry: Entry, options: Mapping[str, Any], output: str) -> None:
     atomic.write_json(output, {"shots": ranges, "frames": meta.frames, "cuts": meta.cuts})
 
 
-STAGE = dataclasses.replace(
-    frames.STAGE,
-    module=__name__,
-    wanted=lambda step: step.video.shot,
-    inputs={},
-    outputs={"listing": "shots.json"},
-    targets=lambda _: (),
-    arguments=ENTRY,
-)
+STAGE = dataclasses.replace(frames.STAGE, module=__name__, outputs=("shots.json",), shown=())

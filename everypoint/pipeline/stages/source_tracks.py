@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
 
 import numpy as np
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.runs.notes import write_source_notes
-from everypoint.config.matches import SparseOptions
+from everypoint.config.matches import CotrackerMatches, MatchSource
+from everypoint.config.trackers import ModelPreset
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.stages.framework.declaration import JOB_OPTIONS, SEED, Role, Stage, job_file, job_files
+from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, UserFile
 from everypoint.pipeline.stages.long_tracks import open_video
 
 VERSION = 1
@@ -21,40 +20,47 @@ VERSION = 1
 
 def run(
     *,
-    frames: str,
-    options: Mapping[str, Any],
-    seed: int,
-    output: str,
+    frames: Path,
+    options: ModelPreset,
+    source: str,
+    output: Path,
     device: str,
     threads: int,
-    file: Path | None = None,
+    seed: int = 0,
+    file: UserFile | None = None,
 ) -> None:
-    """Write ``tracks.npz``, with the arrays of :class:`UncheckedTracks`. ``options`` has one ``source``."""
+    """Write ``tracks.npz``, with the arrays of :class:`UncheckedTracks`. ``source`` names a section of ``sparse``."""
     from everypoint.correspondences.filter.checked import UncheckedTracks
     from everypoint.correspondences.flow.agreement import FlowReference
     from everypoint.motion.inputs.sources.validation import warn_if_wrong
 
-    ((name, source),) = SparseOptions.model_validate(options["source"]).sources.items()
-    video = open_video(frames, file)
-    tracker = source.open(per_pair=0, device=prepare(device, threads))
+    chosen, video = options.sparse.sources[source], open_video(frames, file)
+    if isinstance(chosen, CotrackerMatches):  # its threshold belongs to the filter
+        chosen = chosen.model_copy(update={"cycle_threshold": CotrackerMatches.model_fields["cycle_threshold"].default})
+    tracker = chosen.open(per_pair=0, device=prepare(device, threads))
     *arrays, starts = zip(*tracker.tracks(video, seed), strict=True)
     tracks = UncheckedTracks._make([*(np.concatenate(of, axis=1) for of in arrays), np.concatenate(starts)])
     agreement = FlowReference(video.frames, video.meta.cuts).compare(tracks.xy, tracks.visible)
-    notes = warn_if_wrong(video.meta.name, name, source, agreement, empty=not (tracks.visible.sum(0) > 1).any())
-    write_source_notes(Path(output).parent, {name: notes})
+    notes = warn_if_wrong(video.meta.name, source, chosen, agreement, empty=not (tracks.visible.sum(0) > 1).any())
+    write_source_notes(output.parent, {source: notes})
     atomic.save_npz(output, **tracks._asdict())
+
+
+def source_of(step: Step) -> MatchSource:
+    """The options of the source of a step."""
+    return step.options.sparse.sources[step.arguments["source"]]
 
 
 STAGE = Stage(
     __name__,
-    per="key",
+    per="method",
     role=Role.EXPENSIVE,
-    outputs={"tracks": "tracks.npz"},
-    options=JOB_OPTIONS | SEED,
-    files=job_files,
-    arguments={"file": job_file},
-    weights=lambda _, job: [job.of.sparse.sources[job.source]],
+    outputs=("tracks.npz",),
+    sections=lambda step: [f"sparse.{step.arguments['source']}"],
+    ignored=lambda _: ("sparse.cotracker.cycle_threshold",),  # the filter applies it
+    methods=lambda step: [source_of(step)],
+    weights=lambda step: [source_of(step)],
     gpu_speed=30.0,
-    needs_device=lambda step: step.job.of.sparse.sources[step.job.source].needs_device,
-    cost=lambda step: costs.source_tracks(step.video.size, step.job.of.sparse.sources[step.job.source]),
+    needs_device=lambda step: source_of(step).needs_device,
+    cost=lambda step: costs.source_tracks(step.video.size, source_of(step)),
 )

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -13,11 +12,12 @@ from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.matches import Matches, save_matches
 from everypoint.base.artifacts.runs.notes import write_source_notes
 from everypoint.base.artifacts.video import load_frames, load_meta
-from everypoint.config.matches import SparseOptions
+from everypoint.config.trackers import ModelPreset
 from everypoint.motion.inputs.depth.prior import load_depth
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.stages.framework.declaration import JOB_OPTIONS, SEED, Role, Stage, job_file, job_files
+from everypoint.pipeline.stages.framework.declaration import Role, Stage, UserFile
+from everypoint.pipeline.stages.source_tracks import source_of
 
 VERSION = 1
 
@@ -26,22 +26,21 @@ logger = logging.getLogger(__name__)
 
 def run(
     *,
-    frames: str,
-    options: Mapping[str, Any],
-    seed: int,
-    output: str,
-    statistics: str,
+    frames: Path,
+    options: ModelPreset,
+    source: str,
+    output: Path,
     device: str,
     threads: int,
-    features: str | None = None,
-    depth: str | None = None,
-    file: Path | None = None,
+    seed: int = 0,
+    file: UserFile | None = None,
+    features: Path | None = None,
+    depth: Path | None = None,
 ) -> None:
-    """Write ``matches.npz`` (``output``) of one source, and as ``statistics`` how many matches there are at each gap.
+    """Write ``matches.npz`` (``output``) of one source, and as ``sparse.json`` how many matches there are at each gap.
 
-    ``options`` has the keys ``source``, the section of ``sparse`` with this source alone, and ``per_pair``, the largest
-    number of matches per pair of frames. The mask of ``depth`` tells where matches may lie. ``file`` is the user's file
-    of tracks.
+    ``source`` names a section of ``sparse``. The mask of ``depth`` tells where matches may lie. ``file`` is the user's
+    file of tracks.
     """
     from everypoint.correspondences.features.stored import load_features
     from everypoint.correspondences.filter.rows import table_of
@@ -49,21 +48,20 @@ def run(
     from everypoint.motion.inputs.sources.base import SparseVideo
     from everypoint.motion.inputs.sources.validation import warn_if_wrong
 
-    folder = Path(frames).parent
-    ((name, source),) = SparseOptions.model_validate(options["source"]).sources.items()
-    meta, found = load_meta(folder), source.open(options["per_pair"], prepare(device, threads))
+    folder, chosen, per_pair = frames.parent, options.sparse.sources[source], options.sparse.per_pair
+    meta, found = load_meta(folder), chosen.open(per_pair, prepare(device, threads))
     maps = load_features(features) if features else None
     video = SparseVideo(load_frames(folder), meta, maps, load_depth(depth)[1] if depth else None, file)
     rows = found.rows(video, seed)
-    table = rows if isinstance(rows, Matches) else table_of(rows, meta.size, meta.frames, options["per_pair"], seed)
-    if source.whole_tracks:
+    table = rows if isinstance(rows, Matches) else table_of(rows, meta.size, meta.frames, per_pair, seed)
+    if chosen.whole_tracks:
         agreement = FlowReference(video.frames, meta.cuts).compare_matches(table)
-        notes = warn_if_wrong(meta.name, name, source, agreement, empty=not len(table))
-        write_source_notes(Path(output).parent, {name: notes})
+        notes = warn_if_wrong(meta.name, source, chosen, agreement, empty=not len(table))
+        write_source_notes(output.parent, {source: notes})
     elif not len(table):
-        logger.warning("%s: the source %s found no match", meta.name, name)
-    described = {"source": name, "made_by": found.describe(), "found": len(rows)}
-    atomic.write_json(statistics, described | by_gap(table))
+        logger.warning("%s: the source %s found no match", meta.name, source)
+    described = {"source": source, "made_by": found.describe(), "found": len(rows)}
+    atomic.write_json(output.with_name("sparse.json"), described | by_gap(table))
     save_matches(output, table)
 
 
@@ -77,15 +75,13 @@ def by_gap(table: Matches) -> dict[str, Any]:
 
 STAGE = Stage(
     __name__,
-    per="key",
+    per="method",
     role=Role.EXPENSIVE,
-    inputs={"features": "features", "depth": "depth"},
-    outputs={"matches": "matches.npz", "statistics": "sparse.json"},
-    options=JOB_OPTIONS | SEED,
-    files=job_files,
-    arguments={"file": job_file},
-    weights=lambda _, job: [] if "features" in job.inputs else [job.of.sparse.sources[job.source]],
+    outputs=("matches.npz", "sparse.json"),
+    sections=lambda step: [f"sparse.{step.arguments['source']}", "sparse.per_pair"],
+    methods=lambda step: [source_of(step)],
+    weights=lambda step: [] if step.arguments["source"] == "mutual" else [source_of(step)],  # which reads features
     gpu_speed=30.0,
-    needs_device=lambda step: step.job.of.sparse.sources[step.job.source].needs_device,
-    cost=lambda step: costs.sparse(step.video.size, step.job.of.sparse, step.job.source),
+    needs_device=lambda step: source_of(step).needs_device,
+    cost=lambda step: costs.sparse(step.video.size, step.options.sparse, step.arguments["source"]),
 )

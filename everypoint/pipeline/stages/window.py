@@ -1,6 +1,6 @@
 """Stage window: the motion model of one temporal window of a long video, with all that it learns from.
 
-The stage optimize then joins the windows. Their frames, flows and features are deleted as soon as a model is finished.
+The stage join then joins the windows. Their frames, flows and features are deleted as soon as a model is finished.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ import os
 import shutil
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 import numpy as np
 
@@ -22,8 +22,9 @@ from everypoint.base.artifacts.stored_tracks import Tracks, save_tracks
 from everypoint.base.artifacts.video import VideoMeta, load_meta
 from everypoint.base.artifacts.window_models import name_of
 from everypoint.base.host.progress import Progress
-from everypoint.config.base import Options
-from everypoint.config.user import Config
+from everypoint.config.cost import Size
+from everypoint.config.trackers import ModelPreset
+from everypoint.config.variants import Run
 from everypoint.data.assets.hub import link_or_copy
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.user_files import user_file
@@ -32,22 +33,12 @@ from everypoint.geometry import index_to_raster
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.opening import frames_for
 from everypoint.pipeline.clip.runs import parent_of
-from everypoint.pipeline.jobs.shards import shard_of
+from everypoint.pipeline.jobs.parts import part_of
 from everypoint.pipeline.stages import depth, features, flow, long_tracks, matches, optimize, sparse
-from everypoint.pipeline.stages.framework.declaration import (
-    ENTRY,
-    JOB,
-    JOB_OPTIONS,
-    SEED,
-    Frames,
-    Role,
-    Stage,
-    Step,
-    stage_named,
-)
-from everypoint.pipeline.stages.framework.job import Job, Recipe
+from everypoint.pipeline.stages.chain import Chain
+from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step
 from everypoint.pipeline.stages.framework.runner import Runner
-from everypoint.pipeline.stages.framework.video import Video
+from everypoint.pipeline.stages.framework.video import UNOPENED, Video
 from everypoint.trackers.windows.ranges import windows_of
 
 VERSION = 1 + sum(stage.VERSION for stage in (depth, features, flow, long_tracks, matches, optimize, sparse))
@@ -57,32 +48,41 @@ logger = logging.getLogger(__name__)
 
 def run(
     *,
-    meta: str,
-    job: Job,
-    seed: int,
-    shard: str,
-    output: str,
+    meta: Path,
+    options: ModelPreset,
+    part: str,
+    output: Path,
     device: str,
     threads: int,
-    frames: str | None = None,
+    seed: int = 0,
+    frames: Path | None = None,
     entry: Entry | None = None,
-    objects: str | None = None,
-    start: str | None = None,
     footage: Footage | None = None,
+    objects: Path | None = None,
+    start: Path | None = None,
     labels: Labels | None = None,
+    preset: str = "",
     digest: str = "",
 ) -> None:
-    """Write the model and the training log of each window of a shard into the folder ``output``.
+    """Write the model and the training log of each window of a part into the folder ``output``.
 
-    ``job`` is the preset's job of the stage optimize. A try that was killed continues in the stage that it had
-    reached. ``start`` is a model to train further. Objects come from the stage's listing ``objects``, or as ``labels``.
+    A try that was killed continues in the stage that it had reached. ``start`` is a model to train further.
+    Objects come from the stage's listing ``objects``, or as ``labels``.
     """
-    footage = footage or Footage(frames_for(meta, frames, entry), load_meta(Path(meta).parent), entry)
+    stored = str(frames) if frames else None
+    footage = footage or Footage(frames_for(str(meta), stored, entry), load_meta(meta.parent), entry)
     footage, video = footage.with_options(device=device, seed=seed), footage.meta
-    windows = windows_of(video.frames, job.of.window_frames, video.cuts).of_job(*shard_of(shard))
-    work, events = Path(output).with_name(f"{UNFINISHED}{digest}"), Path(output).with_name("events")
+    windows = windows_of(video.frames, options.window_frames, video.cuts).of_job(*part_of(part))
+    work, events = output.with_name(f"{UNFINISHED}{digest}"), output.with_name("events")
     models = fit_windows(
-        job, footage, windows, work, events, threads, labels or optimize.labels_in(objects, video), start
+        Run(preset, options),
+        footage,
+        windows,
+        work,
+        events,
+        threads,
+        labels or optimize.labels_in(objects, video),
+        start,
     )
     shutil.rmtree(output, ignore_errors=True)
     with atomic.atomic_path(output) as temporary:
@@ -93,14 +93,14 @@ def run(
 
 
 def fit_windows(
-    job: Job,
+    fit: Run,
     footage: Footage,
     windows: Sequence[range],
     folder: Path,
     events: Path,
     threads: int,
     labels: Labels | None = None,
-    start: str | None = None,
+    start: Path | None = None,
 ) -> list[Path]:
     """Fit the windows that are not yet in ``folder``; returns the model files of all, each beside its training log."""
     models, work = [folder / name_of(chosen) for chosen in windows], folder / "work"
@@ -110,7 +110,7 @@ def fit_windows(
                 if model.exists():
                     continue
                 logger.info("frames %d to %d of %d", chosen[0], chosen[-1], footage.meta.frames)
-                made = _fit(job, footage, chosen, work, threads, labels, start)
+                made = _fit(fit, footage, chosen, work, threads, labels, start)
                 shutil.rmtree(events / model.stem, ignore_errors=True)
                 kept = {"events": events / model.stem, "train.jsonl": model.with_suffix(".jsonl"), made.name: model}
                 for name, path in kept.items():
@@ -122,7 +122,7 @@ def fit_windows(
 
 
 def _fit(
-    job: Job, whole: Footage, chosen: range, work: Path, threads: int, labels: Labels | None, start: str | None
+    fit: Run, whole: Footage, chosen: range, work: Path, threads: int, labels: Labels | None, start: Path | None
 ) -> Path:
     """Run all stages of one window in the folder ``work``, and return the file of its model."""
     from everypoint.data.video.views import window
@@ -136,19 +136,20 @@ def _fit(
         "start": start,
         "whole": whole.meta,
     }
-    runner = Runner(footage, folder, threads, file=_own_tracks(job, name, whole, chosen, folder), **given)
+    runner = Runner(
+        footage, folder, threads, file=_own_tracks(cast(ModelPreset, fit.preset), name, whole, chosen, folder), **given
+    )
     runner.store_frames()
     getattr(whole.frames, "close", lambda: atomic.release(whole.frames))()  # the stages read their own copy
-    video = Video(whole.config, name, whole.entry)  # without a size, so it is not divided again
-    return Path(runner.made(Step(optimize.STAGE, video, Recipe([job]))))
+    return runner.made(Chain(Video(whole.config, name, whole.entry), {fit.method: fit}).fit(fit.method))
 
 
-def _own_tracks(job: Job, name: str, whole: Footage, chosen: range, folder: Path) -> Path | None:
+def _own_tracks(preset: ModelPreset, name: str, whole: Footage, chosen: range, folder: Path) -> Path | None:
     """Write a window's part of the user's tracks as a file of ours. They are checked against the whole video."""
     from everypoint.motion.inputs.sources.match_file import holds_matches
     from everypoint.motion.inputs.sources.track_files import read_tracks
 
-    options = job.of.sparse.tracks
+    options = preset.sparse.tracks
     if options is None or (file := user_file(options.file or "", name, whole.entry, depth=False)) is None:
         return None
     if holds_matches(file):
@@ -175,24 +176,22 @@ def _meta_of(video: VideoMeta, window: range) -> VideoMeta:
     )
 
 
-def _weights(config: Config, fit: Job) -> list[Options]:
-    return [options for job in fit.with_inputs() for options in stage_named(job.stage).weights(config, job)]
+def inner_steps(step: Step, size: Size = UNOPENED) -> list[Step]:
+    """The steps that fit one window of this size. Shared ones come repeatedly."""
+    video = Video(step.video.config, step.video.parent, step.arguments.get("entry"), size=size)
+    fit = Chain(video, {step.name: Run(step.name, step.options)}).fit(step.name)
+    return [one for one in fit.with_inputs() if one.stage.role is Role.EXPENSIVE]
 
 
 STAGE = Stage(
     __name__,
     per="preset",
     role=Role.EXPENSIVE,
-    corrections=optimize.corrections,
     part_of="optimize",
-    frames=Frames.ON_DEMAND,
-    inputs={"objects": "objects"},
-    choose_inputs=optimize.fit_inputs,
-    runs_inputs=True,
-    options=JOB_OPTIONS | SEED | {"window_frames": lambda step: step.job.of.window_frames},
-    files=lambda step: [path for job in step.jobs() for path in job.user_paths(step.video.parent, step.video.entry)],
-    arguments=ENTRY | JOB,
-    weights=_weights,
+    sections=lambda _: (),  # those of its inner steps count
+    unkeyed=("annotations",),
+    inner=inner_steps,
+    corrections=optimize.corrections,
     gpu_speed=60.0,
     imports=("everypoint.motion.fit", "everypoint.trackers.clip"),
 )

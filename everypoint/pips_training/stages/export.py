@@ -10,7 +10,7 @@ from typing import Any
 
 from everypoint.base.artifacts import atomic
 from everypoint.config.pips_training import ExportOptions
-from everypoint.pipeline.jobs.shards import shard_of, shard_range
+from everypoint.pipeline.jobs.parts import part_of, part_range
 
 VERSION = 1
 
@@ -30,7 +30,7 @@ def clips(*, index: str, shard: str, output: str) -> None:
     from everypoint.pips_training.data.export import Export, export_clips
 
     export = Export(Path(index).parent)
-    atomic.write_json(output, export_clips(export, shard_range(len(export), *shard_of(shard))))
+    atomic.write_json(output, export_clips(export, part_range(len(export), *part_of(shard))))
 
 
 def summary(*, inputs: Sequence[str], output: str) -> None:

@@ -14,16 +14,16 @@ from pathlib import Path
 
 PR_SET_PDEATHSIG = 1
 
-script = sys.orig_argv[-1]
+words = " ".join(sys.orig_argv)
 is_broken = os.environ.get("BROKEN_GPU_NODE") == os.environ.get("SLURMD_NODENAME")
-is_script = ".snakemake/scripts/" in script  # a rule's script, and not Snakemake
+is_script = " -m everypoint stage " in words or ".snakemake/scripts/" in words  # a rule's command, and not Snakemake
 if is_script and "SLURM_STEP_ID" in os.environ and ":freezer:/slurm" not in Path("/proc/self/cgroup").read_text():
     os.setpgid(0, 0)  # SLURM signals the process group of the step's task
     ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
 if is_script and not is_broken:
     from everypoint.pipeline.jobs import slurm
 
-    if script.endswith(".check.py") and slurm.has_gpu():
+    if " stage check " in words and slurm.has_gpu():
         import atexit
 
         from tests.fakes.gpu_machine import gpu_machine

@@ -19,9 +19,9 @@ from everypoint.errors import ConfigError
 from everypoint.motion.fit import _prior_scale, prepare
 from everypoint.motion.inference.tracker import open_tracker
 from everypoint.motion.training import on_tracks
-from everypoint.pipeline.plan.preset_jobs import jobs_of
 from everypoint.trackers.base import TrackInputs
 from tests.plugins import install
+from tests.stages import steps_of
 from tests.unit.motion.inputs.long_tracks.made import exact_tracks, images, random_queries
 from tests.unit.motion.training.made import camera_matches, with_long_range
 
@@ -172,7 +172,7 @@ def test_an_option_of_the_training_changes_the_fit_exactly_if_no_warning_names_i
 @pytest.mark.parametrize("name", MODELS)
 def test_every_other_option_reaches_a_stage_that_reads_it_or_is_named(name, monkeypatch, tmp_path):
     def inputs(preset):
-        return [(job.stage, job.key) for job in jobs_of(name, preset)]
+        return [(step.stage.name, step.name) for step in steps_of(name, preset)]
 
     install(tmp_path, "mine", {"mine": "tests.unit.trackers.trained.test_plugin:with_blob"})
     monkeypatch.syspath_prepend(tmp_path)

@@ -20,6 +20,7 @@ from everypoint.motion.inference import tracker as model_tracker
 from everypoint.pipeline.stages import tracks as stage
 from everypoint.trackers import clip
 from everypoint.trackers.corrections import pin, with_queries
+from tests.stages import call
 from tests.unit.motion.training.test_run import video
 
 
@@ -105,12 +106,13 @@ def test_a_model_is_read_out_with_the_arithmetic_of_its_training(tmp_path, monke
     monkeypatch.setattr(model_tracker, "model_tracks", proposal)
     frames = video(tmp_path / "frames", 3, (20, 30))
     atomic.save_npz(tmp_path / "queries.npz", queries=np.array([[0, 4, 5]], np.float32), query_ids=np.array(["a"]))
-    files = {"output": str(tmp_path / "tracks.npz"), "table": str(tmp_path / "tracks.csv")}
+    files = {"output": str(tmp_path / "tracks.npz")}
     before = torch.backends.cuda.matmul.fp32_precision
-    stage.run(
+    call(
+        stage,
         frames=str(frames / "frames.npy"),
         queries=str(tmp_path / "queries.npz"),
-        options=ModelPreset(refine=False, optimize={"matmul": matmul}).depends(),
+        options=ModelPreset(refine=False, optimize={"matmul": matmul}),
         preset="model",
         seed=0,
         device="cpu",

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import fingerprint_of, sha256_of
 from everypoint.base.artifacts.read_errors import is_transient, retried
+from everypoint.base.host import system
 
 KEY_FILE = ".key.json"
 UNFINISHED = "unfinished-"  # precedes the key in the name of a folder of checkpoints
@@ -25,7 +26,7 @@ class Key(NamedTuple):
     """A digest of all that a result depends on.
 
     Attributes:
-        digest: of ``parts``. The result of one shard has the shard's name after it.
+        digest: of ``parts``. The result of one part has the part's name after it.
         parts: the stage, its version, the options that differ from their defaults, and the digests of files, weights,
             plug-ins and inputs.
         options: the values of all options, for messages.
@@ -47,13 +48,17 @@ class Key(NamedTuple):
         parts = {name: part for name, part in parts.items() if part}
         return cls(fingerprint_of(parts)[:DIGITS], parts, options)
 
-    def of_shard(self, shard: str) -> Key:
-        """The key of one shard of the result, such as ``2of4``; the key itself without a shard."""
-        return self._replace(digest=f"{self.digest}-{shard}") if shard else self
+    def of_part(self, part: str) -> Key:
+        """The key of one part of the result, such as ``2of4``; the key itself without a part."""
+        return self._replace(digest=f"{self.digest}-{part}") if part else self
 
-    def with_files(self, folder: Path, names: Iterable[str], *, hashed: bool = True) -> Key:
+    def stands_for(self, wanted: Key) -> bool:
+        """Whether this is the key file of a finished result with the wanted key and owner."""
+        return bool(self.files) and (self.digest, self.owner) == (wanted.digest, wanted.owner)
+
+    def with_files(self, folder: Path, names: Iterable[str]) -> Key:
         """The key of a finished result with these files."""
-        return self._replace(files={name: sha256_of(folder / name) if hashed else "" for name in names})
+        return self._replace(files={name: sha256_of(folder / name) for name in names})
 
     def save(self, path: Path) -> None:
         """Write the key file."""
@@ -76,7 +81,8 @@ def load_key(path: str | os.PathLike[str]) -> Key | None:
 
 
 def _stays_inside(name: str) -> bool:
-    return not (name.startswith(("/", "\\")) or ":" in name or ".." in name.replace("\\", "/").split("/"))
+    has_drive = system.WINDOWS and ":" in name
+    return not (name.startswith(("/", "\\")) or has_drive or ".." in name.replace("\\", "/").split("/"))
 
 
 def files_in(folder: Path, patterns: Iterable[str]) -> list[str]:

@@ -1,34 +1,53 @@
-"""The place of a result: ``RESULTS/video/stage/key/shard/file``, without the parts that its stage does not have."""
+"""The places of a result. Its job writes it to a path with its key, from which it is linked to a documented one.
+
+VIDEO/tracks/PRESET/.KEY/tracks.npz      documented as VIDEO/tracks/PRESET/tracks.npz
+VIDEO/frames/.KEY/frames.npy             documented as VIDEO/frames/frames.npy
+VIDEO/flow/METHOD-KEY/PART               an intermediate result, which has no other path
+"""
 
 import os
+import re
 from pathlib import Path
 from typing import Self
 
+from everypoint.base.artifacts.runs.key import DIGITS
+
 SCORES_FILE = "report/scores.json"  # what the report tells the closing summary: its lines of scores, and its figures
+KEYED = re.compile(rf"(?:\.|(?P<method>[^.].*)-)(?P<key>[0-9a-f]{{{DIGITS}}})(?:-[a-z]+)?")  # the name of such a folder
 
 
 class Result(str):
-    """A result's path with its parts as attributes, so that it can also serve as the wildcards of its job."""
+    """The path of a file that the report shows, with its stage and the name of its preset or method."""
 
-    video: str
     stage: str
-    key: str  # or the name of a preset
-    preset: str  # the same
-    shard: str  # or the format of an export
+    name: str
     inside: str  # the path within the video's folder
 
     @classmethod
-    def of(cls, results: str, video: str, stage: str, key: str = "", shard: str = "", *, file: str = "") -> Self:
-        """A file or folder in the folder ``results``."""
-        inside = "/".join(filter(None, (stage, key, shard, file)))
-        path = cls(f"{results}/{video}/{inside}")
-        vars(path).update(video=video, stage=stage, key=key, preset=key, shard=shard, inside=inside)
+    def of(cls, folder: str, stage: str, name: str, inside: str) -> Self:
+        """A file or folder in the ``folder`` of a video."""
+        path = cls(f"{folder}/{inside}")
+        vars(path).update(stage=stage, name=name, inside=inside)
         return path
 
-    @property
-    def job(self) -> tuple[str, str, str, str]:
-        """The stage, video, key and shard, which identify the job that writes this result."""
-        return self.stage, self.video, self.key, self.shard
+
+def without_key(name: str) -> str:
+    """The name of a folder of results without its key: that of its method, or empty."""
+    return (found["method"] or "") if (found := KEYED.fullmatch(name)) else name
+
+
+def documented_path(path: Path) -> Path:
+    """The path of a result's file or folder without its key."""
+    return Path(*path.parts[:-2], *map(without_key, path.parts[-2:]))
+
+
+def with_other_keys(folder: Path) -> list[Path]:
+    """The folders that differ from that of a result, or of the whole of which it is a part, only in their keys."""
+    folder = folder if KEYED.fullmatch(folder.name) else folder.parent
+    if not (own := KEYED.fullmatch(folder.name)):
+        return []
+    others = [path for path in folder.parent.iterdir() if own["key"] not in path.name and path.is_dir()]
+    return [path for path in others if without_key(path.name) == without_key(folder.name)]
 
 
 def record_path(log: str | os.PathLike[str]) -> Path:

@@ -5,6 +5,7 @@ These pickles have gigabytes. Only their structure is loaded, and frames are rea
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import hashlib
 from collections.abc import Mapping, Sequence
@@ -87,6 +88,35 @@ def sizes_of(path: Path, cache_folder: Path | None = None) -> dict[str, list[int
 
     path, cache = Path(path).absolute(), cache_folder and cache_folder / "pickles.json"
     return dict(of_files([path], read, list[tuple[str, list[int] | None]], cache)[path])
+
+
+def frames_content(path: Path, key: str, cache_folder: Path | None = None) -> str:
+    """16 hex digits for the frames of one video, whatever its labels are; empty if it cannot be read.
+
+    With a ``cache_folder``, those of all videos are remembered until the file changes.
+    """
+    with contextlib.suppress(InputError, OSError):  # the job that decodes it explains that
+        if cache_folder is None:
+            return _frames_digest(entries_of(path).get(key))
+        return _frames_digests(Path(path).absolute(), tuple(stamp_of(path)), cache_folder).get(key, "")
+    return ""
+
+
+@functools.lru_cache(maxsize=64)
+def _frames_digests(path: Path, _stamp: tuple[int, ...], cache_folder: Path) -> dict[str, str]:
+    def read(file: Path) -> dict[str, str]:
+        return {key: _frames_digest(entry) for key, entry in entries_of(file).items()}
+
+    return of_files([path], read, dict[str, str], cache_folder / "pickled-frames.json")[path]
+
+
+def _frames_digest(entry: Any) -> str:
+    if (size := _size(entry)) is None:
+        return ""
+    digest, video = hashlib.sha256(repr(size).encode()), entry["video"]
+    for frame in video if _is_frames(video) else EncodedFrames(video):
+        digest.update(np.ascontiguousarray(frame) if isinstance(frame, np.ndarray) else frame)
+    return digest.hexdigest()[:16]
 
 
 def _size(entry: Any) -> list[int] | None:

@@ -2,13 +2,11 @@
 # settings for that rule apply. See submission.py.
 
 from everypoint.interfaces.commands.check.order import Order
-from everypoint.pipeline.plan.files import workflow_folder
 from everypoint.pipeline.plan.cluster.requests import fit_requests
 from everypoint.pipeline.plan.cluster.retries import RetryPolicy
-from everypoint.pipeline.plan.patches.scripts import start_from_any_folder
+from everypoint.pipeline.plan.patches.commands import EVERYPOINT, start_commands
 from everypoint.pipeline.plan.rule_names import register_rules
 
-start_from_any_folder()
 fit_requests()
 order = Order.load()
 RULES = register_rules((request.rule for request in order.requests), str)
@@ -34,8 +32,13 @@ for name in RULES:
         threads: lambda wildcards: order.request(wildcards).threads
         resources:
             **order.resources(),
-        script:
-            str(workflow_folder() / "scripts" / "check.py")
+        params:
+            everypoint=EVERYPOINT,
+        shell:
+            "{params.everypoint:q} stage check --video {wildcards.video}"
+
+
+start_commands(workflow)
 
 
 onstart:

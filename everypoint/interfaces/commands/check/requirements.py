@@ -15,7 +15,7 @@ from everypoint.interfaces.commands.check.findings import Finding
 from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.plan.shards.workflow import plan_without_videos
 from everypoint.pipeline.plan.weights import every_stage, fetch_weights, missing_packages, weights_of
-from everypoint.pipeline.stages.framework.registry import all_stages
+from everypoint.pipeline.stages.framework.declaration import all_stages
 
 DEFAULT_CONFIG = Path("workflow_config.yaml")
 SUBJECT = "weights of the run"
@@ -39,7 +39,9 @@ def check_requirements(
     plan: Plan, planned: Iterable[tuple[str, str]] = (), *, uses_conda: bool = False
 ) -> Generator[Finding, None, list[str]]:
     """Fetch the weights as the driver would; returns their names. ``planned`` are the stages of a dry run's jobs."""
-    of_videos = {name for name, stage in all_stages().items() if stage.per != "key"}  # only some videos may have these
+    of_videos = {
+        name for name, stage in all_stages().items() if stage.per != "method"
+    }  # only some videos may have these
     stages = [*every_stage(plan), *((name, key) for name, key in planned if name in of_videos)]
     stages += [("geometry", "")] if plan.config.geometry.enabled else []
     missing = list(missing_packages(plan, stages))

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 from everypoint.base.artifacts.atomic import disk_error
 from everypoint.base.artifacts.runs import run_options
 from everypoint.base.artifacts.runs.key import DIGITS, EARLIER, KEY_FILE, UNFINISHED, load_key
+from everypoint.base.artifacts.runs.result import KEYED
 from everypoint.base.artifacts.runs.set_aside import FOLDER, remove
 from everypoint.base.artifacts.runs.store import REPLACED, USERS, Store
 from everypoint.base.artifacts.scratch import remove_abandoned
@@ -21,10 +22,11 @@ from everypoint.data.video.cache import recall
 from everypoint.errors import InputError, ResourceError, shown, some
 from everypoint.pipeline.dataset.assignment import Assignment
 from everypoint.pipeline.dataset.layout import is_dataset
-from everypoint.pipeline.plan.plan import STORED
 from everypoint.pipeline.plan.resources.estimate import amount
 from everypoint.pipeline.plan.results import SOURCES, check_free
+from everypoint.pipeline.stages.framework.declaration import all_stages
 
+STORED = sorted({stage.folder for stage in all_stages().values() if stage.stored})
 DEPTH = 3  # of the deepest folder of a result's files: VIDEO/STAGE/KEY
 SET_ASIDE = (FOLDER, ".previous")  # earlier releases wrote the second
 KEY_NAME = re.compile(rf"[0-9a-f]{{{DIGITS}}}(-|$)|.*-replaced-")
@@ -102,7 +104,7 @@ def _in_results(results: Path, stores: list[Store], notes: list[str]) -> Iterato
         found += [Unused("set aside", path) for path in results.glob(pattern)]
     for stage in STORED:
         for pattern in (f"{UNFINISHED}*", "*.unfinished", "checkpoints", ".*.partial"):
-            for path in results.glob(f"[!.]*/{stage}/*/{pattern}"):
+            for path in (path for keyed in ("", ".*/") for path in results.glob(f"[!.]*/{stage}/*/{keyed}{pattern}")):
                 key = load_key(path.with_name(KEY_FILE)) if pattern == "checkpoints" else None
                 digest = key.digest if key else path.name.removeprefix(UNFINISHED)
                 if digest not in wanted and not (wanted and pattern == ".*.partial" and _has_wanted(path, wanted)):
@@ -117,7 +119,7 @@ def _in_results(results: Path, stores: list[Store], notes: list[str]) -> Iterato
 
 
 def _has_wanted(partial: Path, wanted: set[str]) -> bool:
-    """Whether the last run may still want the shard of flows that is being collected in a folder."""
+    """Whether the last run may still want the part of flows that is being collected in a folder."""
     return any(key.endswith(f"-{partial.name.split('.')[1]}") for key in wanted)
 
 
@@ -157,8 +159,8 @@ def _shown_keys(folder: Path, depth: int = DEPTH + 1) -> Iterator[str]:
     elif os.path.exists(folder / KEY_FILE) and not os.access(folder / KEY_FILE, os.R_OK):
         raise PermissionError(folder / KEY_FILE)
     with contextlib.suppress(FileNotFoundError, NotADirectoryError), os.scandir(folder) as items:
-        inner = [Path(item) for item in items if depth and item.is_dir() and not item.name.startswith(".")]
-        for path in inner:
+        inner = [Path(item) for item in items if depth and item.is_dir()]
+        for path in (path for path in inner if not path.name.startswith(".") or KEYED.fullmatch(path.name)):
             yield from _shown_keys(path, depth - 1)
 
 

@@ -66,10 +66,10 @@ def terminate(pid: int) -> bool:
     return True
 
 
-def terminate_script(file: str) -> bool:
-    """Send SIGTERM to the descendant that runs ``python FILE``, but not to its forks. False if there is none."""
+def terminate_command(words: list[str]) -> bool:
+    """Send SIGTERM to the descendant whose command ends with these words, but not to its forks. False if none."""
     for process in psutil.Process().children(recursive=True):  # a parent comes before its children
         with contextlib.suppress(psutil.Error):
-            if process.cmdline()[1:] == [file]:
+            if process.cmdline()[-len(words) :] == words:
                 return terminate(process.pid)
     return False

@@ -14,19 +14,18 @@ from typing import Any
 
 from everypoint.base.artifacts.runs import events
 from everypoint.config.cost import START
-from everypoint.pipeline.clip.runs import parent_of
 from everypoint.pipeline.plan import changes
+from everypoint.pipeline.plan.advice import Coming
 from everypoint.pipeline.plan.display.job_logs import recorded_cause
 from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.plan.resources.estimate import estimate
-from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.resources.placement import is_for_a_cluster
-from everypoint.pipeline.plan.rule_names import RESTORE, label_of, rule_of, stage_of
-from everypoint.pipeline.plan.rules import Output
-from everypoint.pipeline.plan.state import State
+from everypoint.pipeline.plan.rule_names import label_of, rule_of
+from everypoint.pipeline.plan.rules import Rules
 from everypoint.pipeline.plan.videos import UNKNOWN
 from everypoint.pipeline.plan.weights import downloads
-from everypoint.pipeline.stages.framework.registry import all_stages
+from everypoint.pipeline.stages.framework.declaration import Step
+from everypoint.pipeline.stages.framework.keyed import is_stored
 
 SNAKEMAKE = "snakemake.logging"
 
@@ -40,56 +39,53 @@ def announce_warnings() -> None:
             logger.addHandler(Warnings(logging.WARNING))
 
 
-def announce_jobs(workflow: Any, needs: Needs, state: State) -> None:
+def announce_jobs(workflow: Any, rules: Rules) -> None:
     """Pass on what the run will make, and later how its jobs go. A dry run prints what the run will take."""
     if events.wanted():
-        plan = needs.plan
-        events.tell("plan", **described(plan))
-    logging.getLogger(SNAKEMAKE).addHandler(Jobs(workflow, needs, state))
+        events.tell("plan", **described(rules.plan))
+    logging.getLogger(SNAKEMAKE).addHandler(Jobs(workflow, rules))
 
 
 def described(plan: Plan) -> dict[str, Any]:
     """The fields of a :class:`Status` that follow from a plan."""
     videos = plan.videos.all_parts()
-    stages = {video: sorted({result.stage for result in plan.made(video)}) for video in plan.videos.entries}
+    stages = {
+        video: sorted({step.stage.folder for step in plan.video(video).steps.values()}) for video in plan.videos.entries
+    }
     names = {"results": plan.results, "videos": videos, "presets": list(plan.presets)}
     return names | {"tables": plan.tables(), "stages": stages}
 
 
-class Coming:
-    """Contains the results that a run computes. Those of a video whose shots are still unknown are all among them."""
-
-    def __init__(self, workflow: Any) -> None:
-        jobs = [job for job in workflow.dag.needrun_jobs() if not rule_of(job).startswith(RESTORE)]
-        self._paths = {str(path) for job in jobs for path in job.output}
-        self._uncut = {job.wildcards.video for job in jobs if rule_of(job) == "shots"}
-
-    def __contains__(self, result: Any) -> bool:
-        return result in self._paths or parent_of(result.video) in self._uncut
+def steps_of(workflow: Any, rules: Rules, *, with_finished: bool = False) -> Iterator[Step]:
+    """The steps of the jobs that this run has yet to do, or of all its jobs."""
+    jobs = workflow.dag.needrun_jobs(exclude_finished=not with_finished)
+    return (rules.step(job.wildcards) for job in jobs if rule_of(job) and job.wildcards.get("key"))
 
 
-def outputs_of(workflow: Any, plan: Plan) -> Iterator[tuple[Any, Output]]:
-    """Our jobs of the videos in this run, each with what it writes."""
-    for job in workflow.dag.needrun_jobs():
-        if rule_of(job) and job.wildcards.get("video"):
-            yield job, plan.output(stage_of(job), job.wildcards)
+def coming(workflow: Any, rules: Rules) -> Coming:
+    """Tells whether the run computes a step. It computes all of a video whose shots are still unknown."""
+    steps = [step for step in steps_of(workflow, rules) if not rules.restores(step)]
+    computed = {(step.video.name, step.stage.folder, step.name, step.part) for step in steps}
+    uncut = {step.video.name for step in steps if step.stage.name == "shots"}
+    return lambda step: (
+        (step.video.name, step.stage.folder, step.name, step.part) in computed or step.video.parent in uncut
+    )
 
 
-def changes_of(workflow: Any, state: State) -> list[str]:
+def changes_of(workflow: Any, rules: Rules) -> list[str]:
     """Sentences about what a run replaces and restores; none if it only adds results."""
-    found, order = [], list(all_stages())
-    for job, output in outputs_of(workflow, state.plan):
-        verdict, is_restored = state.verdict(output), rule_of(job).startswith(RESTORE)
-        if is_restored or (verdict.has_files and not verdict.is_valid):
-            cause = state.cause(output) if verdict.has_files and not verdict.is_valid else ""
-            found.append(changes.Change(output.folder.video, stage_of(job), cause, is_restored, output.is_stored))
-    return changes.sentences(sorted(found, key=lambda change: (order.index(change.stage), change)))
+    found = []
+    for step in steps_of(workflow, rules):
+        if (cause := rules.cause(step)) or rules.restores(step):
+            change = changes.Change(step.video.name, step.stage.folder, cause, rules.restores(step), is_stored(step))
+            found.append((sum(1 for _ in step.with_inputs()), change))  # a cause comes before its effects
+    return changes.sentences(change for _, change in sorted(found))
 
 
 def stages_to_run(workflow: Any) -> set[tuple[str, str]]:
-    """The stage of each job of this run, with its key or preset."""
+    """The stage of each job of this run, with the name of its method or preset."""
     return {
-        (rule_of(job).removesuffix("_part"), job.wildcards.get("key") or job.wildcards.get("preset", ""))
+        (rule_of(job).removesuffix("_part"), job.wildcards.get("method") or job.wildcards.get("preset", ""))
         for job in workflow.dag.needrun_jobs()
     }
 
@@ -105,9 +101,9 @@ class Warnings(logging.Handler):
 class Jobs(logging.Handler):
     """Passes on Snakemake's events about jobs, each named by its log. Adds an estimate to a dry run's list of jobs."""
 
-    def __init__(self, workflow: Any, needs: Needs, state: State) -> None:
+    def __init__(self, workflow: Any, rules: Rules) -> None:
         super().__init__()
-        self._workflow, self._needs, self._state = workflow, needs, state
+        self._workflow, self._rules = workflow, rules
         self._logs: dict[int, str | None] = {}  # by Snakemake's number
 
     def emit(self, record: logging.LogRecord) -> None:
@@ -127,10 +123,10 @@ class Jobs(logging.Handler):
 
     def _forecast(self) -> str:
         """What the run that a dry run stands for will take and download."""
-        workflow, plan = self._workflow, self._needs.plan
-        lines = estimate(plan, Coming(workflow), cluster=is_for_a_cluster(workflow)).lines
+        workflow, plan = self._workflow, self._rules.plan
+        lines = estimate(plan, coming(workflow, self._rules), cluster=is_for_a_cluster(workflow)).lines
         return "\n".join(
-            ["", *changes_of(workflow, self._state), *lines, *downloads(plan, stages_to_run(workflow)), ""]
+            ["", *changes_of(workflow, self._rules), *lines, *downloads(plan, stages_to_run(workflow)), ""]
         )
 
     def _tell(self, event: str, number: int, **values: Any) -> None:
@@ -146,9 +142,9 @@ class Jobs(logging.Handler):
 
     def _describe(self, job: Any) -> dict[str, Any]:
         """Video and stage of a job, and the seconds that it probably takes."""
-        rule, wildcards = rule_of(job), job.wildcards
-        video, seconds = wildcards.get("video"), START
-        is_readable = video and self._needs.plan.videos.source_size(video) is not UNKNOWN
-        if is_readable and not rule.startswith(RESTORE):
-            seconds = self._needs.seconds(rule.removesuffix("_part"), wildcards, job.threads)
-        return {"log": str(job.log[0]), "video": video, "stage": label_of(job), "seconds": round(seconds, 2)}
+        video, seconds, label = job.wildcards.get("video"), START, label_of(job)
+        if job.wildcards.get("key"):
+            step = self._rules.step(job.wildcards)
+            seconds = START if step.video.source_size is UNKNOWN else self._rules.needs.seconds(step, job.threads)
+            label = f"restore {label}" if self._rules.restores(step) else label
+        return {"log": str(job.log[0]), "video": video, "stage": label, "seconds": round(seconds, 2)}

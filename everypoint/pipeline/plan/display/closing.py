@@ -8,6 +8,7 @@ import logging
 import os
 import sys
 import time
+from pathlib import Path
 from typing import Any
 
 from everypoint.base.artifacts.runs import events
@@ -16,7 +17,8 @@ from everypoint.pipeline.plan.display.job_logs import cpu_fall_backs, recorded_c
 from everypoint.pipeline.plan.display.status import Status
 from everypoint.pipeline.plan.display.view import summary
 from everypoint.pipeline.plan.rule_names import label_of, rule_of
-from everypoint.pipeline.plan.state import State
+from everypoint.pipeline.plan.rules import Rules
+from everypoint.pipeline.stages.framework.keyed import KeyedResult
 
 
 class ClosingSummary(logging.Handler):
@@ -25,7 +27,7 @@ class ClosingSummary(logging.Handler):
     def __init__(self) -> None:
         super().__init__(logging.WARNING)
         self._warnings: list[str] = []
-        self._run: tuple[Any, State | None, str] | None = None  # the workflow, its state and its working directory
+        self._run: tuple[Any, Rules | None, str] | None = None  # the workflow, its rules and its working directory
         self._started = 0.0
 
     def listen(self) -> None:
@@ -42,12 +44,12 @@ class ClosingSummary(logging.Handler):
         self._started = time.time()
         atexit.register(self._print)  # so early that it runs after the exit handlers of Snakemake's plug-ins
 
-    def follow(self, workflow: Any, state: State | None = None) -> None:
+    def follow(self, workflow: Any, rules: Rules | None = None) -> None:
         """Call this when the first job starts. Without it, as in a dry run or a job, nothing is printed.
 
-        Without a state, as for shards, which have their own summary, only the warnings are printed.
+        Without rules, as for shards, which have their own summary, only the warnings are printed.
         """
-        self._run = workflow, state, os.getcwd()
+        self._run = workflow, rules, os.getcwd()
 
     def emit(self, record: logging.LogRecord) -> None:
         if getattr(record, "in_summary", True):
@@ -56,18 +58,18 @@ class ClosingSummary(logging.Handler):
     def _print(self) -> None:
         if self._run is None:
             return
-        workflow, state, folder = self._run
+        workflow, rules, folder = self._run
         with contextlib.chdir(folder):  # Snakemake has left its --directory by now
             jobs = filter(workflow.dag.finished, workflow.dag.needrun_jobs(exclude_finished=False))
             lines = [*dict.fromkeys(self._warnings), *cpu_fall_backs(str(job.log[0]) for job in jobs if job.log)]
-            if state is not None and (status := status_of(workflow, state)).jobs:
+            if rules is not None and (status := status_of(workflow, rules)).jobs:
                 lines = summary(status, time.time() - self._started, lines)
         sys.stderr.write("".join(f"{line}\n" for line in lines))
 
 
-def status_of(workflow: Any, state: State) -> Status:
+def status_of(workflow: Any, rules: Rules) -> Status:
     """The state of each job of a run that has ended."""
-    dag, plan = workflow.dag, state.plan
+    dag, plan = workflow.dag, rules.plan
     status = Status(**described(plan))
     jobs = {str(job.log[0]): job for job in dag.needrun_jobs(exclude_finished=False) if job.log and rule_of(job)}
     status.apply({"event": "jobs", "jobs": [_describe(log, job) for log, job in sorted(jobs.items())]})
@@ -80,8 +82,9 @@ def status_of(workflow: Any, state: State) -> Status:
         for log in causes or logs:  # in a group, only the job with a record has failed
             status.jobs[log].state, status.jobs[log].sentence = "failed", causes.get(log, "")
     for video in status.videos:  # a flag such as --until or --batch may have left their jobs out
-        tracks = (plan.output("tracks", plan.videos.path(video, "tracks", run)) for run in plan.runs_of(video))
-        if not all(plan.keyed(output).is_finished() for output in tracks):
+        tracks = [plan.step(video, "tracks", run) for run in plan.runs_of(video)]
+        found = (KeyedResult.of(of, plan.places.key(of), Path(plan.places.documented(of)), None) for of in tracks)
+        if not all(result.is_finished() for result in found):
             status.untracked.add(video)
     return status
 

@@ -14,7 +14,7 @@ STEADY = ("optimize",)  # stages that consist of one loop whose steps take equal
 
 
 @dataclass
-class Job:
+class JobProgress:
     """One job of Snakemake. Times are seconds since the epoch."""
 
     log: str
@@ -65,21 +65,21 @@ class Status:
     results: str = ""
     videos: list[str] = field(default_factory=list)
     presets: list[str] = field(default_factory=list)
-    jobs: dict[str, Job] = field(default_factory=dict)  # by log
+    jobs: dict[str, JobProgress] = field(default_factory=dict)  # by log
     tables: list[str] = field(default_factory=list)  # the files of an experiment's table
     stages: dict[str, list[str]] = field(default_factory=dict)  # whose results the run wants, by video
     untracked: set[str] = field(default_factory=set)  # the videos whose tracks are missing at the end
-    _of: dict[str | None, list[Job]] = field(default_factory=dict)  # by video
+    _of: dict[str | None, list[JobProgress]] = field(default_factory=dict)  # by video
     _furthest: dict[str, float] = field(default_factory=dict)  # the largest share of a video that was shown
 
-    def apply(self, event: Mapping[str, Any]) -> Job | None:
+    def apply(self, event: Mapping[str, Any]) -> JobProgress | None:
         """Take in one event; returns the job that it is about."""
         if event["event"] == "plan":
             for name in ("results", "videos", "presets"):
                 setattr(self, name, event[name])
             self.tables, self.stages = event.get("tables", []), event.get("stages", {})
         elif event["event"] == "jobs":
-            for job in (Job(**values) for values in event["jobs"] if values["log"] not in self.jobs):
+            for job in (JobProgress(**values) for values in event["jobs"] if values["log"] not in self.jobs):
                 self.jobs[job.log] = job
                 self._of.setdefault(job.video, []).append(job)
         job = self.jobs.get(event.get("job", ""))
@@ -87,7 +87,7 @@ class Status:
             _change(job, event)
         return job
 
-    def of(self, video: str | None) -> list[Job]:
+    def of(self, video: str | None) -> list[JobProgress]:
         """The jobs of a video."""
         return self._of.get(video, [])
 
@@ -115,7 +115,7 @@ class Status:
         is_wanted = (wanted is None or stage in wanted) and video not in self.untracked
         return is_wanted and (job is None or job.state == "finished")
 
-    def in_state(self, *states: str) -> list[Job]:
+    def in_state(self, *states: str) -> list[JobProgress]:
         """The jobs in one of these states."""
         return [job for job in self.jobs.values() if job.state in states]
 
@@ -126,7 +126,7 @@ class Status:
         return {stage: _pace([job for job in told if job.stage == stage], now, every) for stage in stages}
 
 
-def progress(jobs: Iterable[Job], now: float, paces: Mapping[str, float]) -> tuple[float, float]:
+def progress(jobs: Iterable[JobProgress], now: float, paces: Mapping[str, float]) -> tuple[float, float]:
     """The finished share of some jobs, 0 to 1, and the seconds that they still need."""
     jobs = list(jobs)
     whole = sum(job.expected(now, paces[job.stage]) for job in jobs)
@@ -138,7 +138,7 @@ def progress(jobs: Iterable[Job], now: float, paces: Mapping[str, float]) -> tup
     return min(1.0, done / whole), (whole - done) / at_once
 
 
-def _pace(jobs: Iterable[Job], now: float, before: float) -> float:
+def _pace(jobs: Iterable[JobProgress], now: float, before: float) -> float:
     """Measured by estimated seconds of some jobs; as long as these are few, ``before`` counts as well."""
     parts = [(job, 1.0 if job.state == "finished" else job.share) for job in jobs if job.state != "failed"]
     took = sum(part * job.expected(now, 1.0) for job, part in parts)
@@ -146,7 +146,7 @@ def _pace(jobs: Iterable[Job], now: float, before: float) -> float:
     return (TRUSTED * before + took) / (TRUSTED + estimated)
 
 
-def _change(job: Job, event: Mapping[str, Any]) -> None:
+def _change(job: JobProgress, event: Mapping[str, Any]) -> None:
     """Note in a job what an event tells of it."""
     if event["event"] == "progress":
         job.share, job.told = max(job.share, event["share"]), event["time"]

@@ -14,7 +14,7 @@ from rich.text import Text
 
 from everypoint.base.host.progress import duration
 from everypoint.errors import some
-from everypoint.pipeline.plan.display.status import Job, Status, progress
+from everypoint.pipeline.plan.display.status import JobProgress, Status, progress
 
 MARGIN = 6  # lines of the terminal that the table leaves free
 BAR = 24  # width of a progress bar
@@ -142,7 +142,7 @@ def _row(status: Status, video: str, state: str, now: float, paces: Mapping[str,
     return "waiting", bar if share else "", ""
 
 
-def _state(jobs: list[Job]) -> str:
+def _state(jobs: list[JobProgress]) -> str:
     """One of ``ORDER`` for the jobs of a video."""
     states = {job.state for job in jobs}
     if "running" in states:
@@ -169,18 +169,18 @@ def roughly(seconds: float) -> str:
     return duration(step * max(1, round(seconds / step))).replace(" min 00 s", " min")
 
 
-def _span(jobs: list[Job]) -> float:
+def _span(jobs: list[JobProgress]) -> float:
     return max(job.ended for job in jobs) - min(job.started for job in jobs)
 
 
 # --------------------------------------------------------------------------------------------------- plain lines
 
 
-def _name(job: Job) -> str:
+def _name(job: JobProgress) -> str:
     return f"{job.video}: {job.stage}" if job.video else job.stage
 
 
-def _ending(job: Job) -> str:
+def _ending(job: JobProgress) -> str:
     if job.state == "failed":
         return f" failed: {job.sentence or f'see {job.log}'}"
     return f", {duration(job.ended - job.started)}"

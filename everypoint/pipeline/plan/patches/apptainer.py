@@ -5,7 +5,9 @@ Snakemake has one set of arguments for all jobs. It binds only the working direc
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
+import json
 import logging
 import os
 import shlex
@@ -20,7 +22,7 @@ from everypoint.pipeline.plan.rule_names import our_name
 from everypoint.pipeline.plan.shards.orders import Order
 
 VARIABLE_PREFIXES = ("EVERYPOINT_", "HF_", "XDG_CACHE_HOME", "NUMBA_CACHE_DIR", "TORCH_HOME", "TMPDIR")
-# Top-level folders that the image needs for itself. Snakemake mounts its modules below mnt.
+# Top-level folders that the image needs for itself.
 NEVER_BOUND = {"bin", "dev", "etc", "lib", "lib64", "proc", "sbin", "sys"}
 BOUND_IN_PART = {"mnt", "run", "var"}
 
@@ -34,7 +36,9 @@ def use_image(workflow: Any, image: str | None) -> None:
         if image and workflow.is_main_process:
             logger.warning("apptainer_image has no effect without `snakemake --sdm apptainer`.")
         return
-    rules = [rule for rule in workflow.modifier.rules if our_name(rule.name) and rule.script and not rule.container_img]
+    rules = [
+        rule for rule in workflow.modifier.rules if our_name(rule.name) and rule.shellcmd and not rule.container_img
+    ]
     if not image:
         if rules and workflow.is_main_process:
             logger.warning("everypoint's jobs run outside a container, because apptainer_image is not set.")
@@ -49,16 +53,16 @@ def use_image(workflow: Any, image: str | None) -> None:
         rule.container_img, rule.conda_env = image, None
 
 
-def apptainer_arguments(script: Any) -> str:
+def apptainer_arguments(job: Any, command: list[str]) -> str:
     """The arguments of ``apptainer exec`` for one of our jobs. Those of the user come last, and so take precedence."""
     words = ["--no-privs", "--pwd", os.getcwd()]  # root would request all capabilities, which it may lack
     if Path.home().is_dir():  # for the caches, and for paths with ~
         words += ["--home", str(Path.home())]
-    if script.resources.get(NEEDED_GPUS) or requested_gpus(script.resources)[0]:
+    if job.resources.get(NEEDED_GPUS) or requested_gpus(job.resources)[0]:
         words.append("--nv")
-    for folder in mount_points(_paths_of(script)):
+    for folder in mount_points(_paths_of(job, command)):
         words += ["--bind", str(folder)]
-    return f"{shlex.join(words)} {script.singularity_args or ''}"
+    return f"{shlex.join(words)} {job.singularity_args or ''}"
 
 
 def mount_points(paths: Iterable[Path]) -> list[Path]:
@@ -85,20 +89,26 @@ def _mount_point(path: Path) -> Path:
     return Path(*path.parts[: 3 if path.parts[1] in BOUND_IN_PART else 2])
 
 
-def _paths_of(script: Any) -> Iterator[Path]:
-    """The paths that a job may use. Any text in its options may be one, such as the name of a weight file."""
-    is_shard = script.wildcards.get("number") is not None
-    order = Order.load(Path(script.output[0]).with_suffix(".json")) if is_shard else None
+def _paths_of(job: Any, command: list[str]) -> Iterator[Path]:
+    """The paths that a job may use. Any text in its flags may be one, such as the name of a weight file."""
+    is_shard = job.wildcards.get("number") is not None
+    order = Order.load(Path(job.output[0]).with_suffix(".json")) if is_shard else None
     variables = [value for name, value in os.environ.items() if name.startswith(VARIABLE_PREFIXES)]
-    options = {key: value for key, value in script.config.items() if key != "videos" or isinstance(value, str)}
-    files = [os.getcwd(), *script.input, *script.output, script.resources.get("tmpdir")]
-    yield from _paths_in([files, variables, cache_folder(), options, list(script.params), order])
+    files = [os.getcwd(), *map(Path, job.input), *job.output, job.resources.get("tmpdir")]
+    yield from _paths_in([files, variables, cache_folder(), list(map(_value_of, command)), order])
+
+
+def _value_of(word: str) -> Any:
+    text = word.partition("=")[2] if word.startswith("--") else word
+    with contextlib.suppress(ValueError):
+        return json.loads(text)
+    return text
 
 
 def _paths_in(value: Any) -> Iterator[Path]:
     """The texts and paths in nested values. A folder brings the links in it, as in a folder of linked images."""
     if isinstance(value, str):
-        yield Path(os.path.expanduser(value))
+        yield from _paths_in(json.loads(value)) if value.startswith('["') else [Path(os.path.expanduser(value))]
     elif isinstance(value, Path):
         yield value
         if os.path.isdir(value) and os.access(value, os.R_OK):

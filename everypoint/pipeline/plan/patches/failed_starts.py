@@ -17,6 +17,8 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+from snakemake_interface_common.exceptions import WorkflowError
+
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.runs.result import record_path
 from everypoint.errors import EXIT_INTERRUPTED, EXIT_TRY_AGAIN, ResourceError
@@ -60,7 +62,7 @@ def explaining_failed_start(rule: str, log: Path) -> Iterator[None]:
             with contextlib.suppress(ResourceError):
                 atomic.write_bytes(log, bytes(output))
                 atomic.write_json(record_path(log), record)
-        raise
+        raise WorkflowError(f"{rule} ended with exit code {error.returncode}.") from None  # shown without a stack
 
 
 def _cause(output: str, code: int) -> str:

@@ -1,4 +1,4 @@
-"""Prepares a run also where Snakemake calls no ``onstart``: in a workflow that imports ours, and with --no-hooks."""
+"""Begins and ends a run also where Snakemake calls no ``onstart``: in an importing workflow, and with --no-hooks."""
 
 from __future__ import annotations
 
@@ -12,12 +12,16 @@ from everypoint.pipeline.plan.rule_names import rule_of
 _schedule = JobScheduler.schedule
 
 
-def before_the_first_job(workflow: Any, start: Callable[[], None]) -> None:
-    """Call ``start`` when the driver of this workflow begins to schedule jobs, if some of them are ours."""
+def around_the_jobs(workflow: Any, start: Callable[[], None], end: Callable[[], None]) -> None:
+    """Call these before the driver of this workflow schedules its jobs and afterwards, if some of them are ours."""
 
     def schedule(scheduler: Any) -> Any:
-        if scheduler.workflow is workflow and not workflow.dryrun and any(map(rule_of, workflow.dag.needrun_jobs())):
-            start()
-        return _schedule(scheduler)
+        if scheduler.workflow is not workflow or workflow.dryrun or not any(map(rule_of, workflow.dag.needrun_jobs())):
+            return _schedule(scheduler)
+        start()
+        try:
+            return _schedule(scheduler)
+        finally:
+            end()
 
     JobScheduler.schedule = schedule  # type: ignore[method-assign,assignment]

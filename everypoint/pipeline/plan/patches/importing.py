@@ -32,5 +32,5 @@ def share_memory_among_our_jobs(workflow: Any, needs: Needs) -> None:
     """Apply :func:`share_memory` to the rules of this module only."""
     if workflow.is_main_process and share_memory(workflow, OWN_MEMORY):
         for rule in workflow.modifier.rules:
-            if "gpu" in rule.resources and (name := our_name(rule.name)):
-                rule.resources[OWN_MEMORY] = needs.of(name.removesuffix("_part"))["mem_mb"]
+            if "gpu" in rule.resources and our_name(rule.name):
+                rule.resources[OWN_MEMORY] = needs.resources()["mem_mb"]

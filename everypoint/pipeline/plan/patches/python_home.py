@@ -9,6 +9,9 @@ import os
 import shlex
 import subprocess
 import sys
+from typing import Any
+
+from everypoint.base.host import system
 
 VARIABLE = "PYTHONHOME"
 
@@ -27,3 +30,9 @@ def python_on_node(python: str) -> str:
     if VARIABLE in os.environ or "=" in python:  # env would take such a path for a variable
         return shlex.quote(python)
     return shlex.join(["env", "-u", VARIABLE, python])
+
+
+def unsetting(job: Any) -> str:
+    """The shell's command that removes the variable for a job, unless it may belong to the job's Python."""
+    is_needed = VARIABLE in os.environ and not (job.conda_env or job.container_img)
+    return "" if system.WINDOWS or job.env_modules or is_needed else f"unset {VARIABLE}; "

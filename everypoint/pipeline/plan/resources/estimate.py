@@ -1,27 +1,26 @@
 """What a run will take, before it starts: hours and bytes of every video, by the sizes that headers give.
 
-The jobs are those of the plan: each product is followed through the plan's input functions down to the video.
+The jobs are those of the plan: each result that the report shows is followed down to the video.
 """
 
 from __future__ import annotations
 
 import logging
 from collections import Counter, defaultdict
-from collections.abc import Collection, Container, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple
 
 from everypoint.base.artifacts.atomic import free_bytes
-from everypoint.base.artifacts.runs.result import Result
 from everypoint.config.flow import count_pairs
 from everypoint.errors import some
 from everypoint.pipeline.jobs import costs
-from everypoint.pipeline.jobs.shards import shard_of
-from everypoint.pipeline.plan.advice import MISSING, advice, refusals
+from everypoint.pipeline.jobs.parts import part_of
+from everypoint.pipeline.plan.advice import Coming, advice, refusals
 from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.plan.resources.gpu_use import Timing, gpu_lines, in_hours
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.videos import UNKNOWN
-from everypoint.pipeline.stages.framework.declaration import stage_named
+from everypoint.pipeline.stages.framework.declaration import Step
 
 SHOWN = 10  # videos that are listed
 UNREADABLE_SHOWN = 100
@@ -43,17 +42,17 @@ class Work(NamedTuple):
     device_seconds: float = 0.0  # in which it works
 
 
-class Job(NamedTuple):
+class JobEstimate(NamedTuple):
     """One job: what it takes, and whether its result is there already."""
 
     stage: str
     work: Work
     done: bool
     scratch: float = 0.0  # bytes that it needs only while it runs
-    key: str = ""
+    name: str = ""
 
 
-def total(jobs: Iterable[Job]) -> Work:
+def total(jobs: Iterable[JobEstimate]) -> Work:
     """What jobs take together."""
     return Work(*map(sum, zip(*(job.work for job in jobs), strict=True)))
 
@@ -61,52 +60,53 @@ def total(jobs: Iterable[Job]) -> Work:
 # ------------------------------------------------------------------------------------------------------- the jobs
 
 
-def jobs_of(needs: Needs, video: str, coming: Container[str] = MISSING) -> list[Job]:
+def jobs_of(needs: Needs, video: str, coming: Coming | None = None) -> list[JobEstimate]:
     """The jobs of a video, each once. Before its shots are known, a video counts as one shot.
 
-    ``coming`` are the results that will be computed.
+    ``coming`` tells whether the job of a step will compute; by default, if its result is nowhere.
     """
-    plan = needs.plan
-    products = plan.products(plan.videos.parts(video))
-    return [_job(needs, result, done=_is_done(plan, result, coming)) for result in with_inputs(needs, products)]
+    plan, coming = needs.plan, coming or _missing(needs.plan)
+    wanted = [step for part in plan.videos.parts(video) for steps in plan.video(part).wanted.values() for step in steps]
+    return [_job(needs, step, done=_is_done(plan, step, coming)) for step in with_inputs(needs, wanted)]
 
 
-def with_inputs(needs: Needs, results: Iterable[Result]) -> list[Result]:
-    """One result of every job that is needed to make these."""
-    wanted, found = list(results), {}
+def _missing(plan: Plan) -> Coming:
+    return lambda step: not plan.places.is_available(step)
+
+
+def with_inputs(needs: Needs, steps: Iterable[Step]) -> list[Step]:
+    """The step of every job that is needed to make these."""
+    wanted, found = list(steps), {}
     while wanted:
-        if (result := wanted.pop()).job not in found:
-            found[result.job] = result
-            wanted += needs.plan.inputs(result)
-            wanted += needs.networks(result).values() if result.stage == "long_tracks" else ()
+        for job in (job for job in wanted.pop().jobs() if job.identity not in found and job.stage.name != "shots"):
+            found[job.identity] = job
+            wanted += [one.step for given in needs.inputs(job).values() for one in given]
     return list(found.values())
 
 
-def _is_done(plan: Plan, result: Result, coming: Container[str]) -> bool:
+def _is_done(plan: Plan, step: Step, coming: Coming) -> bool:
     """Whether a result will not be computed. A temporary part is also done when the whole is."""
-    whole = stage_named(stage_named(result.stage).whole)
-    joined = [plan.videos.path(result.video, whole.name, result.key, file=whole.result)] * (whole.name != result.stage)
-    return any(path not in coming for path in (result, *joined))
+    whole = {"window": "join", "networks": "long_tracks", "features": "features"}.get(step.stage.name)
+    return not coming(step) or bool(whole and not coming(plan.step(step.video.name, whole, step.name)))
 
 
-def _job(needs: Needs, result: Result, *, done: bool) -> Job:
-    plan, stage, cost = needs.plan, result.stage, needs.cost(result.stage, result)
-    on_gpu, seconds = needs.on_gpu(stage, result), needs.seconds(stage, result)
-    size, pairs = plan.videos.size(result.video), 0.0
+def _job(needs: Needs, step: Step, *, done: bool) -> JobEstimate:
+    stage, cost, size, preset = step.stage.folder, needs.cost(step), step.video.size, step.preset
+    on_gpu, seconds, pairs = needs.on_gpu(step), needs.seconds(step), 0.0
     if stage == "flow":
-        pairs = count_pairs(size.frames, plan.methods["flow"][result.key].gaps) / shard_of(result.shard)[1]
+        pairs = count_pairs(size.frames, step.options.gaps) / part_of(step.part)[1]
     if stage == "tracks":
-        pairs = costs.live_pairs(size, plan.presets[result.preset])
-    if stage == "long_tracks" and not (preset := plan.job(stage, result).of).stored_flows and preset.flow:
+        pairs = costs.live_pairs(size, preset)
+    if stage == "long_tracks" and not preset.stored_flows and preset.flow:
         pairs = count_pairs(size.frames, preset.flow.gaps)
-    if stage == "window" and (preset := plan.presets[result.preset]).flow:
+    if stage == "window" and preset.flow:
         pairs = count_pairs(costs.windows(size, preset)[0].frames, preset.flow.gaps)
-    temporary = stage == "networks" or (stage in ("features", "window") and result.shard)
+    temporary = stage == "networks" or (stage in ("features", "window") and step.part)
     disk = LOGS + (0.0 if temporary else cost.disk)
     work = Work(pairs, disk, core_seconds=seconds)
     if on_gpu:
-        work = Work(pairs, disk, gpu_seconds=seconds, device_seconds=seconds * needs.timing(stage, result).gpu_use)
-    return Job(stage, work, done, cost.disk if stage == "window" else 0.0, result.key)
+        work = Work(pairs, disk, gpu_seconds=seconds, device_seconds=seconds * needs.timing(step).gpu_use)
+    return JobEstimate(stage, work, done, cost.disk if stage == "window" else 0.0, step.name)
 
 
 # ------------------------------------------------------------------------------------------------------- in words
@@ -121,7 +121,7 @@ class Estimate(NamedTuple):
     free: int
 
 
-def estimate(plan: Plan, coming: Container[str] = MISSING, *, cluster: bool = False) -> Estimate:
+def estimate(plan: Plan, coming: Coming | None = None, *, cluster: bool = False) -> Estimate:
     """What a run of this plan takes, video by video, on this machine or on a cluster's GPUs. See :func:`jobs_of`."""
     needs = Needs(plan, here=lambda: not cluster)
     jobs = {video: jobs_of(needs, video, coming) for video in plan.videos.entries}
@@ -149,7 +149,7 @@ def estimate(plan: Plan, coming: Container[str] = MISSING, *, cluster: bool = Fa
     if rest != whole:
         lines.append(f"still to come: {hours(rest)}, {amount(rest.bytes)}")
     lines.append(f"free in {plan.results}: {amount(free)}")
-    lines += [*advice(needs, coming), *(f"REFUSED: {sentence}" for sentence in refusals(plan))]
+    lines += [*advice(needs, coming or _missing(plan)), *(f"REFUSED: {sentence}" for sentence in refusals(plan))]
     if scratch > free:
         lines.append(
             f"WARNING: one window needs {amount(scratch)} and {amount(free)} are free in {plan.results}: lower the "
@@ -163,14 +163,14 @@ def estimate(plan: Plan, coming: Container[str] = MISSING, *, cluster: bool = Fa
     return Estimate(lines, whole.bytes + page, to_come, free)
 
 
-def warn_of_disk(plan: Plan, coming: Container[str] = MISSING) -> None:
+def warn_of_disk(plan: Plan, coming: Coming | None = None) -> None:
     """Log a warning if the results of a run will probably not fit on the disk."""
     found = estimate(plan, coming)
     if found.to_come > found.free:
         logger.warning("%s", found.lines[-1])
 
 
-def _table(plan: Plan, jobs: Mapping[str, list[Job]], counted: Collection[str], whole: Work) -> list[str]:
+def _table(plan: Plan, jobs: Mapping[str, list[JobEstimate]], counted: Collection[str], whole: Work) -> list[str]:
     width = min(40, max(map(len, [*list(jobs)[:SHOWN], "all 0000 videos"])))
     lines = [f"{'video':<{width}} {'frames':>6} {'size':>10} {'pairs':>7} {'disk':>9}  time"]
     for video in list(jobs)[:SHOWN]:
@@ -187,17 +187,17 @@ def _table(plan: Plan, jobs: Mapping[str, list[Job]], counted: Collection[str], 
     return [*lines, f"{name:<{width}} {numbers}"]
 
 
-def _gpu_timings(jobs: Iterable[Job]) -> dict[str, Timing]:
-    """The time of the jobs that hold a GPU, by their stage and preset or key."""
+def _gpu_timings(jobs: Iterable[JobEstimate]) -> dict[str, Timing]:
+    """The time of the jobs that hold a GPU, by their stage and preset or method."""
     timings = defaultdict(list)
     for job in jobs:
         if held := job.work.gpu_seconds:
-            name = f"{job.stage} {job.key}".strip()
+            name = f"{job.stage} {job.name}".strip()
             timings[name].append(Timing(held - job.work.device_seconds, job.work.device_seconds))
     return {name: Timing.total(parts) for name, parts in timings.items()}
 
 
-def _by_stage(jobs: Iterable[Job]) -> str:
+def _by_stage(jobs: Iterable[JobEstimate]) -> str:
     stages = Counter[str]()
     for job in jobs:
         stages[job.stage] += job.work.bytes

@@ -2,28 +2,29 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import sys
 from collections.abc import Callable
 from typing import Any
 
-from everypoint.base.artifacts.runs.result import Result
+from everypoint.base.artifacts import atomic
 from everypoint.config.cost import SNAKEMAKES_MB, START, Cost, Size
 from everypoint.config.features import ResNet
 from everypoint.config.trackers import ModelPreset
-from everypoint.config.user import Config
+from everypoint.errors import ArtifactError
 from everypoint.pipeline.jobs import costs, devices
 from everypoint.pipeline.jobs.gpu_requests import NEEDED_GPUS
-from everypoint.pipeline.jobs.shards import shard_of
+from everypoint.pipeline.jobs.parts import part_of
 from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.plan.resources.gpu_use import MIN_GPU_USE, Timing, has_small_model, suits_a_cpu
 from everypoint.pipeline.plan.rule_names import with_signature
-from everypoint.pipeline.stages.framework.declaration import Role, Step, stage_named
-from everypoint.pipeline.stages.framework.job import Job
-from everypoint.pipeline.stages.framework.video import Video
+from everypoint.pipeline.stages.framework.declaration import Input, Role, Step
+from everypoint.pipeline.stages.window import inner_steps
 from everypoint.trackers.windows.ranges import windows_of
 
 FORKED_SHARE = 0.15  # of a job's start that is left with the fork server
+COPIED_BYTES_PER_SECOND = 20e6  # from a store, with the check of their hashes
 
 
 class Needs:
@@ -37,166 +38,179 @@ class Needs:
     def __init__(self, plan: Plan, here: Callable[[], bool] = lambda: False) -> None:
         self.plan, self._here = plan, here
         self.is_local = False  # whether `here` is known to be true before Snakemake has chosen its executor
+        self.restores: Callable[[Step], bool] = lambda _: False  # whether a job only copies from the store
+        self.step_of: Callable[[Any], Step] = lambda step: step  # finds the step of a job by its wildcards
 
-    def on_gpu(self, stage: str, wildcards: Any) -> bool:
-        """Whether a job of a stage computes on a GPU if it gets one. It never affects the results."""
-        plan = self.plan
-        if plan.config.device == "cpu" or stage_named(stage).gpu_speed is None:
-            return False
-        if plan.config.device == "auto" and self._here() and not devices.likely():
-            return False
-        if plan.config.device == "auto" and (not self._pays(stage, wildcards) or self._would_idle(stage, wildcards)):
-            return False
-        if stage == "features" and not getattr(wildcards, "shard", "") and plan.feature_parts(wildcards):
-            return False  # it only joins them
-        step = plan.step(stage, wildcards)
-        chosen = plan.config.device == "cuda" and self._here() and devices.likely()
-        return step.uses_gpu() or (chosen and stage in ("tracks", "propagate") and step.recipe.preset.uses_torch)
+    def resources(self) -> dict[str, Any]:
+        """The resources of a rule. Each one slows planning, so a machine without GPUs gets only those that it uses."""
+        memory = with_signature(lambda wildcards, attempt=1: self.megabytes(self._of_job(wildcards), attempt))
+        if self.is_local and self.plan.config.device != "cuda" and not devices.likely():
+            return {"gpu": 0, "mem_mb": memory}
+        gpus = with_signature(lambda wildcards: int(self.on_gpu(self._of_job(wildcards))))
+        time = with_signature(
+            lambda wildcards, attempt=1, threads=1: self.minutes(self._of_job(wildcards), attempt, threads)
+        )
+        return {"gpu": gpus, NEEDED_GPUS: gpus, "mem_mb": memory, "runtime": time}
 
-    def networks(self, wildcards: Any) -> dict[str, Result]:
-        """The input of the rule long_tracks with the outputs of its networks; empty unless these get a GPU."""
-        if not self.on_gpu("networks", wildcards):
-            return {}
-        return {"networks": self.plan.videos.path(wildcards.video, "networks", wildcards.key)}
+    def _of_job(self, wildcards: Any) -> Step:
+        return self.step_of(wildcards)
 
-    def _pays(self, stage: str, wildcards: Any) -> bool:
+    def inputs(self, step: Step) -> dict[str, list[Input]]:
+        """What a job reads, with what only a workflow splits off: parts of features, and networks that get a GPU."""
+        inputs = step.inputs()
+        if step.parts and step.stage.outputs:
+            names = dict(zip(("parts", "descriptions"), step.stage.outputs, strict=True))
+            inputs |= {kind: [part.file(name) for part in step.split()] for kind, name in names.items()}
+        return inputs | ({"networks": [networks.file()]} if (networks := self.networks(step)) else {})
+
+    def networks(self, step: Step) -> Step | None:
+        """The step that runs the networks of long tracks, if it gets a GPU."""
+        if step.stage.name != "long_tracks":
+            return None
+        networks = self.plan.step(step.video.name, "networks", step.name)
+        return networks if self.on_gpu(networks) else None
+
+    def on_gpu(self, step: Step) -> bool:
+        """Whether a job computes on a GPU if it gets one. It never affects the results."""
+        device = self.plan.config.device
+        if (
+            device == "cpu"
+            or step.stage.gpu_speed is None
+            or (device == "auto" and self._here() and not devices.likely())
+        ):
+            return False
+        if self.restores(step) or (device == "auto" and (not self._pays(step) or self._would_idle(step))):
+            return False
+        chosen = device == "cuda" and self._here() and devices.likely()
+        return step.uses_gpu() or (chosen and step.stage.name in ("tracks", "propagate") and step.preset.uses_torch)
+
+    def _pays(self, step: Step) -> bool:
         """Whether a GPU is worth its queue. For the short jobs of the fast presets it is not."""
-        if stage == "features":
-            fast = isinstance(self.plan.methods[stage][wildcards.key], ResNet)
+        if (stage := step.stage.name) == "features":
+            fast = isinstance(step.options, ResNet)
         elif stage in ("networks", "appearance", "propagate"):
             fast = not self._here()
         elif stage in ("window", "tracks", "pseudo_depth"):
-            preset = self.plan.presets[wildcards.preset]
-            fast = isinstance(preset, ModelPreset) and preset.long_tracks is not None
-            if fast and stage == "tracks" and preset.refine:  # the refinement runs on the CPU
+            fast = isinstance(step.preset, ModelPreset) and step.preset.long_tracks is not None
+            if fast and stage == "tracks" and step.preset.refine:  # the refinement runs on the CPU
                 return False
         else:
             return True
-        return not fast or self.cost(stage, wildcards).device_seconds > costs.GPU_PAYS
+        return not fast or self.cost(step).device_seconds > costs.GPU_PAYS
 
-    def _would_idle(self, stage: str, wildcards: Any) -> bool:
+    def _would_idle(self, step: Step) -> bool:
         """Whether a job that suits a CPU would reserve a cluster's GPU, and then hardly use it.
 
         For ``optimize``, only the size of the model counts, whatever networks the preset's other jobs run.
         """
-        if self._here() or not (stage == "networks" or stage_named(stage).per == "preset"):
+        if self._here() or not (step.stage.name == "networks" or step.stage.per == "preset"):
             return False
-        preset = self.plan.step(stage, wildcards).job.of
-        is_small = has_small_model(preset) if stage == "optimize" else suits_a_cpu(preset)
-        return is_small and self._with_gpu(stage, wildcards, threads=1).gpu_use < MIN_GPU_USE
+        is_small = has_small_model(step.preset) if step.stage.name == "optimize" else suits_a_cpu(step.preset)
+        return is_small and self._with_gpu(step, threads=1).gpu_use < MIN_GPU_USE
 
-    def timing(self, stage: str, wildcards: Any, threads: int = 1) -> Timing:
+    def timing(self, step: Step, threads: int = 1) -> Timing:
         """How long a job works on the reference machine's host, and on its GPU if it gets one."""
-        if self.on_gpu(stage, wildcards):
-            return self._with_gpu(stage, wildcards, max(1, threads))
-        return Timing(host=self.cost(stage, wildcards).elapsed(max(1, threads)))
+        if self.on_gpu(step):
+            return self._with_gpu(step, max(1, threads))
+        return Timing(host=self.cost(step).elapsed(max(1, threads)))
 
-    def _with_gpu(self, stage: str, wildcards: Any, threads: int) -> Timing:
-        cost = self.cost(stage, wildcards)
-        device = cost.device_seconds / self._gpu_speed(stage, wildcards)
-        return Timing(cost.start + cost.single + cost.host / threads, device)
+    def _with_gpu(self, step: Step, threads: int) -> Timing:
+        cost = self.cost(step)
+        return Timing(cost.start + cost.single + cost.host / threads, cost.device_seconds / self._gpu_speed(step))
 
-    def _gpu_speed(self, stage: str, wildcards: Any) -> float:
+    def _gpu_speed(self, step: Step) -> float:
         """The cores that a job's GPU replaces."""
-        if stage == "optimize" and has_small_model(self.plan.job(stage, wildcards).of):
+        if step.stage.name == "optimize" and has_small_model(step.preset):
             return costs.PUBLISHED_SPEED["cadex"]  # even smaller steps cannot fill a GPU any better
-        return self._published_speed(stage, wildcards) or stage_named(stage).gpu_speed or 1.0
+        return self._published_speed(step) or step.stage.gpu_speed or 1.0
 
-    def _published_speed(self, stage: str, wildcards: Any) -> float | None:
+    def _published_speed(self, step: Step) -> float | None:
         """The cores that a GPU replaces in a training whose authors report its time."""
-        if stage not in ("optimize", "window"):
+        if step.stage.name not in ("optimize", "window") or step.preset.long_tracks:
             return None
-        preset = self.plan.job("optimize", wildcards).of
-        return None if preset.long_tracks else costs.PUBLISHED_SPEED.get(preset.model.kind)
+        return costs.PUBLISHED_SPEED.get(step.preset.model.kind)
 
-    def seconds(self, stage: str, wildcards: Any, threads: int = 1) -> float:
+    def seconds(self, step: Step, threads: int = 1) -> float:
         """How long a job probably takes, without any reserve."""
-        if self.on_gpu(stage, wildcards):
-            return self._with_gpu(stage, wildcards, max(1, threads)).seconds / self.plan.config.jobs.speed
-        cost = self.cost(stage, wildcards)
+        if self.on_gpu(step):
+            return self._with_gpu(step, max(1, threads)).seconds / self.plan.config.jobs.speed
+        cost = self.cost(step)
         if self._here() and sys.platform == "linux":
             cost = cost._replace(start=FORKED_SHARE * cost.start)
         return cost.elapsed(max(1, threads)) / self.plan.config.jobs.speed
 
-    def of(self, stage: str) -> dict[str, Any]:
-        """The resources of a rule. Each one slows planning, so a machine without GPUs gets only those that it uses."""
-        memory = with_signature(lambda wildcards, attempt=1: self.megabytes(stage, wildcards, attempt))
-        if self.is_local and self.plan.config.device != "cuda" and not devices.likely():
-            return {"gpu": 0, "mem_mb": memory}
-        gpus = with_signature(lambda wildcards: int(self.on_gpu(stage, wildcards)))
-        time = with_signature(lambda wildcards, attempt=1, threads=1: self.minutes(stage, wildcards, attempt, threads))
-        return {"gpu": gpus, NEEDED_GPUS: gpus, "mem_mb": memory, "runtime": time}
-
-    def minutes(self, stage: str, wildcards: Any, attempt: int = 1, threads: int = 1) -> int:
+    def minutes(self, step: Step, attempt: int = 1, threads: int = 1) -> int:
         """A job's ``runtime``."""
-        seconds = self.timing(stage, wildcards, threads).seconds
-        slack = costs.PUBLISHED_SLACK if self._published_speed(stage, wildcards) else costs.TIME_SLACK
-        return costs.minutes(seconds, self.plan.config.jobs.speed, attempt, slack)
+        slack = costs.PUBLISHED_SLACK if self._published_speed(step) else costs.TIME_SLACK
+        return costs.minutes(self.timing(step, threads).seconds, self.plan.config.jobs.speed, attempt, slack)
 
-    def megabytes(self, stage: str, wildcards: Any, attempt: int = 1) -> int:
+    def megabytes(self, step: Step, attempt: int = 1) -> int:
         """A job's ``mem_mb``."""
-        cost, on_gpu = self.cost(stage, wildcards), self.on_gpu(stage, wildcards)
+        cost = self.cost(step)
         if not self._here():
             cost = cost._replace(megabytes=cost.megabytes + SNAKEMAKES_MB)
-        return costs.megabytes(cost, self.plan.config.jobs.memory, attempt, on_gpu=on_gpu)
+        return costs.megabytes(cost, self.plan.config.jobs.memory, attempt, on_gpu=self.on_gpu(step))
 
-    def cost(self, stage: str, wildcards: Any) -> Cost:
-        """What one job costs: that of its stage, or its share if the workflow splits that into several jobs."""
-        plan, video, step = self.plan, wildcards.video, self.plan.step(stage, wildcards)
-        if stage in ("window", "optimize", "pseudo_depth") and plan.window_jobs(video, wildcards.preset):
-            return self._of_windows(stage, wildcards)
-        size = step.video.size
-        if stage == "long_tracks" and self.networks(wildcards):
-            return costs.chaining(size, step.job.of)
+    def cost(self, step: Step) -> Cost:
+        """What one job costs."""
+        cost = self._of_computing(step)
+        if not self.restores(step):
+            return cost
+        megabytes = cost.megabytes if step.stage.relabel else costs.PLAIN_MB
+        return Cost(0.0, megabytes, START, single=cost.disk / COPIED_BYTES_PER_SECOND, disk=cost.disk)
+
+    def _of_computing(self, step: Step) -> Cost:
+        """The cost of a job's stage, or its share if the workflow splits that into several jobs."""
+        stage, size = step.stage, step.video.size
+        if stage.name in ("window", "join", "pseudo_depth") and step.video.count_windows(step.preset):
+            return self._of_windows(step)
+        if self.networks(step):
+            return costs.chaining(size, step.options)
         cost = step.cost()
-        if step.stage.role is Role.DECODING and not plan.stores_frames(video):
+        if stage.role is Role.DECODING and stage.name != "frames":
             return cost._replace(disk=cost.disk - 3 * size.frames * size.pixels)
-        return self._of_method(stage, wildcards, cost) if stage in plan.methods else cost
+        if stage.per == "method" and step.part:
+            count = part_of(step.part)[1]
+            return cost.repeated(1 / count)._replace(disk=cost.disk / count)
+        return cost._replace(seconds=0.0, start=START) if step.parts else cost
 
-    def _of_windows(self, stage: str, wildcards: Any) -> Cost:
+    def _of_windows(self, step: Step) -> Cost:
         """Of the jobs that fit, join and draw the models of temporal windows.
 
         The disk space of a window is what it needs while it runs. Afterwards only the joined model is left.
         """
-        job = self.plan.window_job(wildcards)
-        size, count = costs.windows(self.plan.videos.size(wildcards.video), job.of)
-        if stage == "optimize":
-            disk = count * _cost_of(self.plan.config, job, size).disk
+        size, count = costs.windows(step.video.size, step.preset)
+        if step.stage.name == "join":
+            disk = count * costs.optimize(size, step.preset).disk
             return Cost(disk / 50e6, costs.PLAIN_MB, START, disk=disk)
-        if stage == "pseudo_depth":
-            one = costs.pseudo_depth(size, job.of)
+        if step.stage.name == "pseudo_depth":
+            one = costs.pseudo_depth(size, step.preset)
             return Cost(count * one.seconds, one.megabytes + 2 * count * one.disk / 1e6, disk=count * one.disk)
-        planned, (frames, cuts) = self._of_fits(job, wildcards.video, [size]), self.plan.videos.cuts(wildcards.video)
-        if not cuts or not getattr(wildcards, "shard", ""):
-            return planned
         # Snakemake asks again before it starts a job. By then the cuts are known, and every shot is a fit of its own.
-        own = windows_of(frames, job.of.window_frames, cuts).of_job(*shard_of(wildcards.shard))
-        found = self._of_fits(job, wildcards.video, [size._replace(frames=len(window)) for window in own] or [size])
-        return Cost(*map(max, planned, found))
-
-    def _of_fits(self, job: Job, video: str, sizes: list[Size]) -> Cost:
-        """Of windows that are fitted one after another, each with all its stages."""
-        jobs = {(of.stage, of.key): of for of in job.with_inputs()}.values()
-        source = self.plan.videos.source_size(video)
-        parts = [_cost_of(self.plan.config, one, size) for size in sizes for one in jobs]
-        parts += [_on_host(costs.frames(size, source._replace(frames=size.frames))) for size in sizes]
-        space = Cost(0.0, max(cost.megabytes for cost in parts), disk=sum(cost.disk for cost in parts) / len(sizes))
-        return functools.reduce(Cost.with_work_of, parts, space)
-
-    def _of_method(self, stage: str, wildcards: Any, cost: Cost) -> Cost:
-        """The part of a shard, or of the job that joins feature maps."""
-        if getattr(wildcards, "shard", ""):
-            count = shard_of(wildcards.shard)[1]
-            return cost.repeated(1 / count)._replace(disk=cost.disk / count)
-        if stage == "features" and self.plan.feature_parts(wildcards):
-            return cost._replace(seconds=0.0, start=START)
-        return cost
+        planned, described = _of_fits(step, [size]), self.plan.video(step.video.name).made(*step.arguments["meta"])
+        frames, cuts = _cuts(described) if described and step.part else (0, [])
+        if not cuts:
+            return planned
+        own = windows_of(frames, step.preset.window_frames, cuts).of_job(*part_of(step.part))
+        return Cost(*map(max, planned, _of_fits(step, [size._replace(frames=len(window)) for window in own] or [size])))
 
 
-def _cost_of(config: Config, job: Job, size: Size) -> Cost:
-    """What a job up to the model costs, with all its shards."""
-    step = Step(stage_named(job.stage), Video(config, "", None, size=size), job)
-    return step.cost() if job.of.needs_device else _on_host(step.cost())
+@functools.lru_cache(maxsize=64)  # every job of a long video asks, and the path has the key
+def _cuts(path: str) -> tuple[int, list[int]]:
+    """The number of frames and the cuts in a ``video.json``."""
+    with contextlib.suppress(ArtifactError, KeyError, TypeError):  # its own job reports that it is damaged
+        meta = atomic.read_json(path)
+        return meta["frames"], meta["cuts"]
+    return 0, []
+
+
+def _of_fits(window: Step, sizes: list[Size]) -> Cost:
+    """Of windows that are fitted one after another, each with all its stages."""
+    steps = [step for size in sizes for step in {one.identity: one for one in inner_steps(window, size)}.values()]
+    parts = [step.cost() if step.options.needs_device else _on_host(step.cost()) for step in steps]
+    parts += [_on_host(costs.frames(size, window.video.source_size._replace(frames=size.frames))) for size in sizes]
+    space = Cost(0.0, max(cost.megabytes for cost in parts), disk=sum(cost.disk for cost in parts) / len(sizes))
+    return functools.reduce(Cost.with_work_of, parts, space)
 
 
 def _on_host(cost: Cost) -> Cost:

@@ -7,9 +7,9 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from everypoint.base.artifacts.runs.result import Result
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.weights import every_stage, packages_of
+from everypoint.pipeline.stages.framework.declaration import Step
 
 BEFORE, AFTER = ("frames", "long_tracks"), ("tracks", "overlay", "pseudo_depth")  # the fit, which is in no group
 SIZES = ("mem", "mem_mb", "mem_mib", "disk", "disk_mb", "runtime", "cpus_per_task")  # these may differ within a group
@@ -34,23 +34,28 @@ class Placement:
         self._needs = needs
         self._plan = needs.plan
         self._groups = functools.cache(self._groups_of)
-        self._packages = functools.cache(lambda stage, key: packages_of(needs.plan, [(stage, key)]))
+        self._packages = functools.cache(lambda stage, name: packages_of(needs.plan, [(stage, name)]))
 
     def environment(self, stage: str) -> str | Callable[[Any], str]:
         """A rule's ``conda``: that of torch, or of an optional package that the job needs."""
 
         def file(wildcards: Any) -> str:
-            packages = self._packages(stage, _key(wildcards))
+            packages = self._packages(stage, wildcards.get("method") or wildcards.preset)
             return f"../envs/{packages[0].module if packages else 'torch'}.yaml"
 
         # Snakemake would look for a function's file once per job.
         return file if packages_of(self._plan, every_stage(self._plan)) else "../envs/torch.yaml"
 
-    def group(self, stage: str) -> Callable[[Any], str | None] | None:
-        """A rule's ``group``."""
+    @property
+    def group(self) -> Callable[[Any], str | None] | None:
+        """The ``group`` of the rules whose jobs may share a submission."""
         if self._needs.is_local:
             return None
-        return lambda wildcards: self._groups(wildcards.video).get((stage, _key(wildcards)))
+        return lambda wildcards: self.group_of(self._needs.step_of(wildcards))
+
+    def group_of(self, step: Step) -> str | None:
+        """The name of a job's group, if it has one."""
+        return self._groups(step.video.name).get((step.stage.name, step.name))
 
     @functools.cached_property
     def _may_group(self) -> bool:
@@ -69,7 +74,7 @@ class Placement:
         return settings.group_components
 
     def _groups_of(self, video: str) -> dict[tuple[str, str], str]:
-        """The names of the groups of a video's jobs, by stage and key."""
+        """The names of the groups of a video's jobs, by stage and name."""
         if not self._may_group or any(Path(self._plan.results, video, "logs").glob("*.error.json")):
             return {}
         wanted = {f"prepare-{video}": self._before_the_fit(video)}
@@ -79,31 +84,22 @@ class Placement:
         for name, jobs in wanted.items():
             if jobs and self._are_short(jobs):
                 self._components[name] = len(jobs)
-                groups |= {(job.stage, job.key): name for job in jobs}
+                groups |= {(job.stage.name, job.name): name for job in jobs}
         return groups
 
-    def _before_the_fit(self, video: str) -> list[Result]:
+    def _before_the_fit(self, video: str) -> list[Step]:
         """The frames, with the first long tracks that need nothing else."""
-        plan = self._plan
-        for run in plan.runs_of(video):
-            if run not in plan.jobs["optimize"] or plan.videos.is_streamed(video):
-                continue
-            data = plan.inputs(plan.videos.path(video, "optimize", run))[0]
-            if data.stage == "long_tracks" and not plan.inputs(data) and not self._needs.networks(data):
-                return [plan.videos.path(video, "frames"), data]
+        planned = self._plan.video(video)
+        for step in () if planned.is_streamed else planned.steps.values():
+            if step.stage.name == "long_tracks" and self._needs.inputs(step).keys() == {"frames"}:
+                return [planned.chain.frames, step]
         return []
 
-    def _after_the_fit(self, video: str, run: str) -> list[Result]:
-        if not self._plan.config.overlay.enabled:
-            return []
-        stages = AFTER if run in self._plan.jobs["optimize"] else AFTER[:-1]
-        return [self._plan.videos.path(video, stage, run) for stage in stages]
+    def _after_the_fit(self, video: str, run: str) -> list[Step]:
+        steps = self._plan.video(video).wanted[run] if self._plan.config.overlay.enabled else []
+        return [step for step in steps if step.stage.name in AFTER]
 
-    def _are_short(self, jobs: list[Result]) -> bool:
-        if any(self._needs.on_gpu(job.stage, job) for job in jobs):
+    def _are_short(self, jobs: list[Step]) -> bool:
+        if any(map(self._needs.on_gpu, jobs)):
             return False
-        return sum(self._needs.seconds(job.stage, job) for job in jobs) < 60 * self._plan.config.jobs.group_minutes
-
-
-def _key(wildcards: Any) -> str:
-    return wildcards.get("key") or wildcards.get("preset", "")
+        return sum(map(self._needs.seconds, jobs)) < 60 * self._plan.config.jobs.group_minutes

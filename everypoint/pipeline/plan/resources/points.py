@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import math
-import os
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -22,11 +21,11 @@ if TYPE_CHECKING:
     from everypoint.data.points.query_rows import Rows
 
 
-def count_points(videos: Videos, video: str) -> int:
+def count_points(videos: Videos, video: str, made: str | None = None) -> int:
     """The points of the grid, or those that the user's labels and ground truth give.
 
-    These are known exactly once the stage queries has run, which is before a job that tracks them is submitted. Until
-    then, the rows of a ``.csv`` count.
+    These are known exactly once the stage queries has ``made`` its file, which is before a job that tracks them is
+    submitted. Until then, the rows of a ``.csv`` count.
     """
     size, labels = videos.size(video), videos.entry(video).queries
     grid = expected_points(videos.queries_of(video), size.frames, (size.height, size.width))
@@ -36,7 +35,7 @@ def count_points(videos: Videos, video: str) -> int:
             return math.ceil(grid * min(1, options.horizon / size.frames))
         return max(grid, min(options.max_points, grid * (2 + size.frames // 16))) if options.refill else grid
     with contextlib.suppress(OSError, ArtifactError, KeyError):
-        if made := _current_queries(videos, video):
+        if made:
             shapes = atomic.npz_shapes(made)
             points, corrections = shapes["queries"][0], shapes.get("corrections", (0,))[0]
             return points + min(corrections, 2 * points)  # each label is tracked only to its neighbours
@@ -49,13 +48,13 @@ def _has_own_queries(videos: Videos, video: str) -> bool:
     return reader is not None and reader.has_own_metrics and videos.config.evaluate.is_default
 
 
-def query_rounds(videos: Videos, video: str) -> list[np.ndarray]:
+def query_rounds(videos: Videos, video: str, made: str | None = None) -> list[np.ndarray]:
     """The frames, int [N], of each set of queries that is tracked at once. Unknown ones are spread over the video."""
     size, entry, options = videos.size(video), videos.entry(video), videos.queries_of(video)
     frames, points = range(max(1, size.frames)), count_points(videos, video)
     if entry.queries or entry.is_annotated:
         with contextlib.suppress(OSError, ArtifactError):
-            if made := _current_queries(videos, video):
+            if made:
                 # The queries are one round, and their corrections another.
                 places = atomic.load_npz(made, only=("queries", "corrections")).values()
                 return [rows[:points, 0].astype(int).clip(max=frames[-1]) for rows in places]
@@ -79,12 +78,6 @@ def query_rounds(videos: Videos, video: str) -> list[np.ndarray]:
 def _spread(points: int, frames: range) -> np.ndarray:
     """The frames of so many points that are divided evenly among ``frames``."""
     return np.array(frames)[np.linspace(0, len(frames), points, endpoint=False).astype(int)]
-
-
-def _current_queries(videos: Videos, video: str) -> str | None:
-    """The path of ``queries.npz``, unless the user's labels are newer. It may be missing."""
-    made, labels = videos.path(video, "queries", file="queries.npz"), videos.entry(video).queries
-    return made if labels is None or os.path.getmtime(made) >= os.path.getmtime(labels) else None
 
 
 def may_have_enough_labels(labels: Path) -> bool:

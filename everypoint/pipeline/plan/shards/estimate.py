@@ -26,11 +26,10 @@ from everypoint.pipeline.plan.resources.estimate import KEY_FRAMES_NOTE, Work, a
 from everypoint.pipeline.plan.resources.gpu_use import MIN_GPU_USE, Timing, gpu_lines, suits_a_cpu
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.resources.points import count_points
-from everypoint.pipeline.plan.shards.orders import Request
+from everypoint.pipeline.plan.shards.orders import Demand
 from everypoint.pipeline.plan.shards.planner import ShardPlan
 from everypoint.pipeline.plan.shards.tasks import Task
 from everypoint.pipeline.plan.videos import UNKNOWN, Videos
-from everypoint.pipeline.stages.framework.registry import shard_steps
 
 SAMPLED, LARGEST = 96, 16  # clips whose headers are read: evenly spaced ones for the time, large files for the memory
 GPU_THREADS = 4
@@ -119,10 +118,9 @@ class Estimator:
 
     def _cost_of(self, needs: Needs, name: str, preset: str) -> ClipCost:
         videos = needs.plan.videos
-        wanted = shard_steps(needs.plan.video(name), needs.plan.recipes[preset])
-        targets = [videos.path(name, "frames"), *(videos.path(name, step.stage.name, step.key) for step in wanted)]
-        jobs = [(needs.cost(job.stage, job), job, needs.on_gpu(job.stage, job)) for job in with_inputs(needs, targets)]
-        separate = Timing.total(needs.timing(job.stage, job) for _, job, _ in jobs)
+        steps = with_inputs(needs, needs.plan.video(name).chain.of_shard(preset))
+        jobs = [(needs.cost(job), job, needs.on_gpu(job)) for job in steps]
+        separate = Timing.total(map(needs.timing, steps))
         starts = sum(cost.start for cost, _, _ in jobs)
         size = videos.size(name)
         frames_mb = min(3e-6 * size.frames * size.pixels, videos.config.jobs.frames_mb)
@@ -133,14 +131,14 @@ class Estimator:
             on_gpu=any(gpu for _, _, gpu in jobs),
         )
 
-    def request(self, preset: str, shard: int) -> Request:
+    def demand(self, preset: str, shard: int) -> Demand:
         """What the job of a shard needs. Jobs on CPUs get one thread each, unless cores would be idle."""
         clips = len(self.plan.pending[preset, shard].outdated)
         clip = self.clip_cost(preset) if clips else NO_COST
         spare = max(1, processors() // len(self.plan.pending)) if self._here() else 1
         seconds, disk = clips * clip.timing.seconds, clips * clip.bytes
         cost = Cost(0.0, SUPERVISOR_MB + clip.megabytes, START_TORCH, single=seconds, disk=disk)
-        return Request(cost, clip.on_gpu, self._gpu_threads if clip.on_gpu else spare)
+        return Demand(cost, clip.on_gpu, self._gpu_threads if clip.on_gpu else spare)
 
     @functools.cached_property
     def _gpu_threads(self) -> int:
@@ -182,7 +180,7 @@ class Estimator:
 
     def disk_warnings(self) -> list[str]:
         """A sentence if the tracks will probably not fit on the disk."""
-        to_come, free = sum(self.request(*job).cost.disk for job in self.plan.pending), free_bytes(self.plan.results)
+        to_come, free = sum(self.demand(*job).cost.disk for job in self.plan.pending), free_bytes(self.plan.results)
         sentence = f"{amount(to_come)} are to be written and {amount(free)} are free in {self.plan.results}."
         return [sentence] if to_come > free else []
 

@@ -13,7 +13,7 @@ from everypoint.data.video.sources.discover import Entry
 from everypoint.pipeline.plan.shards.tasks import ClipOptions, Policy, Task
 
 
-class Request(NamedTuple):
+class Demand(NamedTuple):
     """What a job needs. Its seconds are elapsed ones, with these threads and this device."""
 
     cost: Cost
@@ -32,7 +32,7 @@ class Order:
     shard: int
     config: dict[str, Any]
     policy: Policy
-    request: Request
+    demand: Demand
     tasks: list[Task]
 
     def save(self, path: Path) -> None:
@@ -45,9 +45,9 @@ class Order:
         if not os.path.exists(path):
             return None
         values = atomic.read_json(path)
-        cost, on_gpu, threads = values["request"]
-        request, tasks = Request(Cost(*cost), on_gpu, threads), [decoded(task) for task in values["tasks"]]
-        return cls(**values | {"policy": Policy(*values["policy"]), "request": request, "tasks": tasks})
+        cost, on_gpu, threads = values["demand"]
+        demand, tasks = Demand(Cost(*cost), on_gpu, threads), [decoded(task) for task in values["tasks"]]
+        return cls(**values | {"policy": Policy(*values["policy"]), "demand": demand, "tasks": tasks})
 
 
 def encoded(task: Task) -> list[Any]:

@@ -30,7 +30,6 @@ from everypoint.pipeline.plan.lists.moves import KnownSource, moved_sources
 from everypoint.pipeline.plan.lists.naming import source_text
 from everypoint.pipeline.plan.lists.selection import select
 from everypoint.pipeline.plan.make import dataset_entries
-from everypoint.pipeline.plan.preset_jobs import recipe_of
 from everypoint.pipeline.plan.shards.comparison import Comparison, Pending, stored_rows
 from everypoint.pipeline.plan.shards.tasks import Policy, Task, TaskMaker, source_bytes
 from everypoint.pipeline.plan.weights import finding_optional_weights
@@ -49,7 +48,7 @@ class ShardPlan:
         totals: the number of clips of each preset.
         policies: by preset.
         pending: the outdated shards, by preset and number.
-        stages: of the presets with outdated clips, each with its key.
+        stages: of the presets with outdated clips, each with its name.
         superseded: by preset, the clips that have tracks of other options.
         notices: sentences about the finished tracks that the run replaces or removes.
     """
@@ -83,7 +82,7 @@ def plan_shards(config: Config, source: str, forced: Collection[str] = (), *, do
     layouts = {name: Layout(results, name) for name in (*runs, *presets_in(results))}
     has_weights = functools.cache(finding_optional_weights(config.assets, download=download))
     rows = {name: stored_rows(layout) for name, layout in layouts.items()}
-    makers = {name: TaskMaker(config, recipe_of(name, runs), has_weights) for name in runs}
+    makers = {name: TaskMaker(config, runs, name, has_weights) for name in runs}
     stored = Assignment.load(results)
     recorded = {_clip_of(row): (row["shard"], row["source"]) for table in rows.values() for row in table}
     before = Assignment(stored.size, recorded | stored.clips, stored.removed)

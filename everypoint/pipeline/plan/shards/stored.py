@@ -13,7 +13,7 @@ from everypoint.base.artifacts.runs.store import REPLACED, Store
 from everypoint.errors import ArtifactError
 from everypoint.pipeline.dataset.layout import Layout
 from everypoint.pipeline.dataset.stage_tables import stages_in
-from everypoint.pipeline.stages.framework.registry import all_stages
+from everypoint.pipeline.stages.framework.declaration import all_stages
 
 PARQUET_END = b"PAR1"
 

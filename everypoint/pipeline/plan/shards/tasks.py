@@ -19,19 +19,19 @@ from everypoint.base.artifacts.runs.key import Key
 from everypoint.config.load import part
 from everypoint.config.sections import FramesOptions
 from everypoint.config.user import Config, VideoOptions
+from everypoint.config.variants import Run
 from everypoint.data.video.datasets.registry import reader_of, with_protocol_size
 from everypoint.data.video.paths import is_image_name, names_in
 from everypoint.data.video.sources.content import content_of
 from everypoint.data.video.sources.discover import Entry
 from everypoint.pipeline.dataset.layout import FAILED, UNFINISHED
 from everypoint.pipeline.plan.lists.selection import options_of, with_clocks
-from everypoint.pipeline.stages.framework.declaration import Step, stage_named
-from everypoint.pipeline.stages.framework.job import Recipe
+from everypoint.pipeline.stages.chain import Chain
+from everypoint.pipeline.stages.framework.declaration import Step
 from everypoint.pipeline.stages.framework.keys import Keys
-from everypoint.pipeline.stages.framework.registry import shard_steps
 from everypoint.pipeline.stages.framework.video import Video
 
-FRAMES = stage_named("frames")
+OF_THE_PRESET = ("optimize", "tracks")
 SECTIONS = ("frames", "queries", "measure")  # that a clip may have for itself
 
 
@@ -106,7 +106,6 @@ class _Resolved(NamedTuple):
 
     config: Config
     options: ClipOptions
-    reading_files: list[Step]
 
 
 class _Shared(NamedTuple):
@@ -119,35 +118,36 @@ class _Shared(NamedTuple):
 
 
 class TaskMaker:
-    """Makes the tasks of one preset from the declarations of its stages. No graph of jobs is built per clip.
+    """Makes the tasks of one preset from its chain. Clips of one kind share the work on their options.
 
     ``has_weights`` tells whether jobs will have the optional weights. ``keys`` are those of the stages of its first
     clip, from which a later run explains what has changed.
     """
 
-    def __init__(self, config: Config, recipe: Recipe, has_weights: Callable[[], bool] = lambda: True) -> None:
-        self._config, self._recipe, self._has_weights = config, recipe, has_weights
+    def __init__(
+        self, config: Config, runs: Mapping[str, Run], name: str, has_weights: Callable[[], bool] = lambda: True
+    ) -> None:
+        self._config, self._runs, self._name, self._has_weights = config, runs, name, has_weights
         self._shared: dict[tuple[Any, ...], _Shared] = {}
         self._resolved: dict[tuple[Any, ...], _Resolved] = {}
         self.keys: dict[str, Key] = {}
 
     @property
     def stages(self) -> set[tuple[str, str]]:
-        """The stages that the tasks so far go through, each with its key."""
-        return {(step.stage.name, step.key) for shared in self._shared.values() for step in shared.steps}
+        """The stages that the tasks so far go through, each with its name."""
+        return {(step.stage.name, step.name) for shared in self._shared.values() for step in shared.steps}
 
     def task(self, clip: Entry) -> Task:
         """The task of a clip, or that of its first shot."""
         (entry,), own = with_clocks(self._config, [clip]), options_of(clip, self._config)
         kinds = entry.kind, reader_of(entry), *[name for name, value in vars(entry).items() if value is None]
-        corrections = FRAMES.corrections(Step(FRAMES, Video(self._config, entry.name, entry)))
+        corrections = entry.further and Chain(Video(self._config, entry.name, entry), {}).frames.version()
         key = own and own.model_dump_json(exclude={"methods"}), kinds, corrections
         if key not in self._resolved:
             self._resolved[key] = self._resolve(entry, own or VideoOptions(), kinds)
-        config, options, reading_files = self._resolved[key]
-        video, inputs, excerpts = Video(config, entry.name, entry), list[Path](), ""
-        for shared in reading_files:
-            step = Step(shared.stage, video, shared.scope)
+        config, options = self._resolved[key]
+        inputs, excerpts = list[Path](), ""
+        for step in self._steps_of(Video(config, entry.name, entry)):
             inputs += step.files()
             excerpts += step.excerpt()
         stamp = stamp_of_all(inputs) + excerpts + (fingerprint_of(entry.selector)[:16] if entry.selector else "")
@@ -159,13 +159,13 @@ class TaskMaker:
         video = Video(config, entry.name, entry)
         if (name := (repr(own.queries), repr(own.measure), own.seed, _is_split(config), kinds)) not in self._shared:
             self._shared[name] = self._share(video)
-        shared, frames = self._shared[name], Keys(reads_clips=False).of(Step(FRAMES, video))
-        steps = [Step(step.stage, video, step.scope) for step in shared.steps]
+        shared, frames = self._shared[name], Keys(reads_clips=False).of(Chain(video, {}).frames)
+        steps = self._steps_of(video)
         self.keys = self.keys or shared.keys | {"frames": frames}
         digest, with_weights = (fingerprint_of([frames.digest, of])[:16] for of in (shared.digest, shared.with_weights))
         plain = config.frames.model_dump(mode="json"), config.queries.model_dump(mode="json"), own.measure
         options = ClipOptions(*plain, config.seed, digest, self._version(steps), with_weights)
-        return _Resolved(config, options, [step for step in steps if step.stage.files or step.stage.excerpt])
+        return _Resolved(config, options)
 
     def _share(self, video: Video) -> _Shared:
         """What all clips with the options of this one have in common. Each adds the key of its frames later."""
@@ -181,14 +181,16 @@ class TaskMaker:
 
     def _steps_of(self, video: Video) -> list[Step]:
         """All steps of a clip, in the order in which their files are hashed."""
-        steps = [Step(stage_named(name), video) for name in ("frames", "queries")]
-        steps += [step for wanted in shard_steps(video, self._recipe) for step in wanted.with_inputs()]
-        return list({(step.stage.name, step.key): step for step in steps}.values())
+        chain = Chain(video, self._runs)
+        steps = [chain.frames, chain.queries]
+        steps += [step for wanted in chain.of_shard(self._name) for step in wanted.with_inputs()]
+        return list({(step.stage.name, step.name): step for step in steps}.values())
 
     def _version(self, steps: list[Step]) -> str:
         """The column ``version``: ``3.3.22`` for frames, queries and the preset's stages, then ``+objects:7``."""
         versions = {step.stage.name: step.version() for step in steps}
-        first = dict.fromkeys(("frames", "queries", *(job.stage for job in self._recipe.jobs)))
+        own = (step.stage.name for step in steps if step.stage.per == "method" or step.stage.name in OF_THE_PRESET)
+        first = dict.fromkeys(("frames", "queries", *own))
         text = ".".join(str(versions.pop(name)) for name in first)
         return text + "".join(f"+{name}:{number}" for name, number in versions.items())
 

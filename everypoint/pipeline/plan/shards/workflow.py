@@ -35,17 +35,17 @@ from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.resources.placement import is_for_a_cluster
 from everypoint.pipeline.plan.results import check_results, lock_results
 from everypoint.pipeline.plan.rule_names import our_name
-from everypoint.pipeline.plan.shards.orders import Order, Request
+from everypoint.pipeline.plan.shards.orders import Demand, Order
 from everypoint.pipeline.plan.shards.progress import ClipCounter, WatchedJob
 from everypoint.pipeline.plan.videos import Videos
 from everypoint.pipeline.plan.weights import downloads, fetch_weights
-from everypoint.pipeline.stages.framework.registry import all_stages
+from everypoint.pipeline.stages.framework.declaration import all_stages
 
 if TYPE_CHECKING:
     from everypoint.pipeline.plan.shards.estimate import Estimator
 
 RUN = "EVERYPOINT_RUN"  # variable with the name of this run's folder of orders and markers
-NO_REQUEST = Request(Cost(0.0, PLAIN_MB), on_gpu=False, threads=1)
+NO_DEMAND = Demand(Cost(0.0, PLAIN_MB), on_gpu=False, threads=1)
 FAILURES_SHOWN = 5
 
 logger = logging.getLogger(__name__)
@@ -80,16 +80,25 @@ class ShardNeeds(Needs):
         """The file with the order of a job."""
         return self.folder / f"{preset}.{shard:05d}.json"
 
-    def request(self, wildcards: Any) -> Request:
+    def demand(self, wildcards: Any) -> Demand:
         """What a job needs."""
         order = Order.load(self.order_path(wildcards.preset, int(wildcards.number)))
-        return order.request if order else NO_REQUEST
+        return order.demand if order else NO_DEMAND
 
-    def cost(self, stage: str, wildcards: Any) -> Cost:
-        return self.request(wildcards).cost
+    def _of_job(self, wildcards: Any) -> Any:
+        return self.demand(wildcards)
 
-    def on_gpu(self, stage: str, wildcards: Any) -> bool:
-        return self.request(wildcards).on_gpu
+    def cost(self, step: Any) -> Cost:
+        return step.cost
+
+    def on_gpu(self, step: Any) -> bool:
+        return step.on_gpu
+
+    def _gpu_speed(self, step: Any) -> float:
+        return 1.0  # its seconds are elapsed ones
+
+    def _published_speed(self, step: Any) -> None:
+        return None
 
     def markers(self) -> list[str]:
         """The outputs of the jobs of this run."""
@@ -116,7 +125,7 @@ class ShardRun(ShardNeeds):
         check_results(self.results, sharded=True)
         self.shards = plan_shards(plan.config, source, _forced_stages(), download=runs_jobs())
         self._estimator = Estimator(self.shards, self._here)
-        self._request = functools.cache(self._estimator.request)
+        self._demand = functools.cache(self._estimator.demand)
         self._counter: ClipCounter | None = None
         self._has_forecast = False
         driver_log.addFilter(functools.partial(self._shorten_dry_run, workflow))
@@ -133,9 +142,9 @@ class ShardRun(ShardNeeds):
             atexit.register(sys.stdout.write, "\n".join(["", *forecast(self.plan, self._estimator), ""]))
         return getattr(record, "event", None) != "job_info"
 
-    def request(self, wildcards: Any) -> Request:
+    def demand(self, wildcards: Any) -> Demand:
         job = wildcards.preset, int(wildcards.number)
-        return self._request(*job) if job in self.shards.pending else NO_REQUEST
+        return self._demand(*job) if job in self.shards.pending else NO_DEMAND
 
     def markers(self) -> list[str]:
         return [self.order_path(*job).with_suffix(".done").as_posix() for job in self.shards.pending]
@@ -171,9 +180,9 @@ class ShardRun(ShardNeeds):
         keys["methods"] = list(config.methods)  # whose default depends on variants
         watched = []
         for (preset, number), shard in shards.pending.items():
-            path, request = self.order_path(preset, number), self._request(preset, number)
+            path, demand = self.order_path(preset, number), self._demand(preset, number)
             own = keys | ({"store": None} if shards.policies[preset].forced_at else {})  # which would restore them
-            Order(preset, number, own, shards.policies[preset], request, shard.tasks).save(path)
+            Order(preset, number, own, shards.policies[preset], demand, shard.tasks).save(path)
             names = {task.name for task in shard.outdated}
             watched.append(WatchedJob(Layout(self.results, preset).journal(number), path.with_suffix(".done"), names))
         self._counter = ClipCounter(watched, sum(shards.totals.values()))
@@ -229,15 +238,11 @@ def report_state(results: Path, options: dict[str, Any]) -> str:
     return fingerprint_of([options, [stamp_of(of.table(shard))[:2] for of in layouts for shard in of.shards()]])[:16]
 
 
-_last: dict[str, Any] = {}  # a workflow and its needs: it reads the Snakefile again for each `use rule` of a module
-
-
 @ends_with_a_sentence()
 def needs_of(workflow: Any, plan: Plan, source: str) -> ShardNeeds:
     """The planned run in the driver, and the reader of orders in a job."""
     if not workflow.is_main_process:
         return ShardNeeds(plan, os.environ.get(RUN, "none"))
-    if _last.get("workflow") is not workflow:
-        _last.update(workflow=workflow, needs=ShardRun(plan, workflow, source))
-        workflow.register_envvars(RUN)
-    return _last["needs"]
+    needs = ShardRun(plan, workflow, source)
+    workflow.register_envvars(RUN)
+    return needs

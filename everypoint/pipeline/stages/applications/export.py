@@ -9,18 +9,18 @@ from everypoint.base.artifacts.folder import FolderWriter, sha256_of
 from everypoint.base.artifacts.stored_tracks import load_tracks
 from everypoint.config.cost import NOTES, Cost
 from everypoint.pipeline.jobs import costs
-from everypoint.pipeline.stages.framework.declaration import Frames, Role, Stage, Step
+from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step
 
 VERSION = 3
 
 logger = logging.getLogger(__name__)
 
 
-def run(*, tracks: str, kind: str, output: str) -> None:
-    """Write the folder ``output``: one file a track, or for formats that are one file that file, ``tracks`` by name."""
+def run(*, tracks: Path, part: str, output: Path) -> None:
+    """Write the folder ``output`` in the format ``part``: one file per track, or one file with the name ``tracks``."""
     from everypoint.applications.exports.formats import FORMATS, write
 
-    found, out = load_tracks(tracks), Path(output)
+    found, out, kind = load_tracks(tracks), output, part
     if FORMATS[kind].per_track:
         written = write(found, out, kind)
     else:
@@ -38,13 +38,4 @@ def _cost(step: Step) -> Cost:
     return costs.small(size, step.video.points * (size.frames * costs.IN_EXPORT + 300.0) + NOTES)
 
 
-STAGE = Stage(
-    __name__,
-    per="preset",
-    role=Role.PRESENTATION,
-    wanted=lambda step: step.config.exports,
-    frames=Frames.NONE,
-    inputs={"tracks": "tracks"},
-    targets=lambda step: step.config.exports,
-    cost=_cost,
-)
+STAGE = Stage(__name__, per="preset", role=Role.PRESENTATION, cost=_cost)

@@ -1,1 +1,1 @@
-"""How stages are declared, found and run. Begin with ``declaration``."""
+"""How stages are declared, keyed, run and published. Begin with ``declaration``."""

@@ -1,172 +1,134 @@
-"""Puts one result into its folder: from the store if that has its key, and otherwise by computing it."""
+"""Puts one result into the folder that has its key: from the store if that has it, and otherwise by computing it."""
 
 from __future__ import annotations
 
 import logging
 import time
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
-from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.runs.key import KEY_FILE, Key, files_in, load_key
 from everypoint.base.artifacts.runs.set_aside import remove
 from everypoint.base.artifacts.runs.store import Store
-from everypoint.errors import ArtifactError, InputError, ResourceError
-from everypoint.pipeline.stages.framework.declaration import Role, Step
-from everypoint.pipeline.stages.framework.expected_files import ExpectedFiles
+from everypoint.errors import ResourceError
+from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step
+
+CHECKED_WHEN_READ = "frames.npy"  # against the hash in video.json, so its key file needs none
 
 logger = logging.getLogger(__name__)
 
 
+def owner_of(step: Step) -> str:
+    """The names of a step's video, preset and source, which the files of its result may repeat."""
+    source = step.entry.path.name if step.stage.role is Role.DECODING else ""
+    return f"{step.video.name}/{step.name}/{ascii(source)[1:-1]}"
+
+
+def is_stored(step: Step) -> bool:
+    """Whether the store keeps the result of a step. Of features, it keeps only the joined ones."""
+    return bool(step.stage.stored) and not (step.part and step.stage.outputs)
+
+
 @dataclass(frozen=True)
 class KeyedResult:
-    """The result of one job. The job's process gets it as a parameter.
+    """The result of one step, or of one of its parts.
 
     Attributes:
-        stage: the name of its stage.
-        key: that it must have.
+        stage: that makes it.
+        key: that it must have, with its owner.
         folder: of its files.
-        outputs: the names of its declared files; empty if the whole folder is the output.
-        store: None if its stage is not stored.
-        stored: patterns of the files that the store keeps.
-        key_name: that of its key file.
-        is_hashed: whether the key file has the hashes of its files.
-        may_link: whether it may share its files with the store.
-        relabel: see :class:`Stage`.
-        inputs: the key that each input must have, by its key file.
-        expected: the user's files, which must still have the content that the key covers.
+        store: None if it is not stored.
         is_forced: whether the user wants it to be computed even if the store has it.
-        why: the job runs, for its log.
     """
 
-    stage: str
+    stage: Stage
     key: Key
     folder: Path
-    outputs: Sequence[str]
     store: Store | None = None
-    stored: Sequence[str] = ()
-    key_name: str = KEY_FILE
-    is_hashed: bool = False
-    may_link: bool = False
-    relabel: Callable[[Path, str, str], None] | None = None
-    inputs: Mapping[Path, str] = field(default_factory=dict)
-    expected: Sequence[ExpectedFiles] = ()
     is_forced: bool = False
-    why: str = ""
 
     @classmethod
-    def of(cls, step: Step, key: Key, folder: Path, store: Store | None, **more: Any) -> KeyedResult:
-        """The result of a step."""
-        stage = step.stage
-        source = step.entry.path.name if stage.role is Role.DECODING else ""
-        return cls(
-            stage.name,
-            key._replace(owner=f"{step.video.name}/{step.key}/{ascii(source)[1:-1]}"),
-            folder,
-            list(stage.outputs.values()),
-            store if stage.stored else None,
-            stage.stored,
-            is_hashed=stage.role is Role.RESULT or bool(stage.stored),
-            may_link=stage.per == "key",
-            relabel=stage.relabel,
-            **more,
-        )
-
-    @property
-    def key_file(self) -> Path:
-        """The file that records the key of what is in the folder."""
-        return self.folder / self.key_name
+    def of(cls, step: Step, key: Key, folder: Path, store: Store | None, *, is_forced: bool = False) -> KeyedResult:
+        """The result of a step with this key."""
+        key = key.of_part(step.part)._replace(owner=owner_of(step))
+        return cls(step.stage, key, folder, store if is_stored(step) else None, is_forced)
 
     def is_finished(self) -> bool:
         """Whether the folder has this result."""
-        found = load_key(self.key_file)
-        has_outputs = all((self.folder / name).exists() for name in self.outputs)
-        return self.is_wanted(found) and bool(found and found.files) and has_outputs
+        found = load_key(self.folder / KEY_FILE)
+        has_outputs = all((self.folder / name).exists() for name in self.stage.outputs)
+        return has_outputs and found is not None and found.stands_for(self.key)
 
-    def is_wanted(self, found: Key | None) -> bool:
-        """Whether a key file has this key, and the names of this video and preset."""
-        return found is not None and (found.digest, found.owner) == (self.key.digest, self.key.owner)
+    def make(self, compute: Callable[[], None], derive: Callable[[], Key] | None = None) -> None:
+        """Restore the result, or else call ``compute`` and record it. Of two jobs with one key, the second waits.
 
-    def make(self, compute: Callable[[], None]) -> None:
-        """Restore the result, or else call ``compute`` and record it. Of two jobs with one key, the second waits."""
-        if self.why:
-            logger.info("this job runs because %s", self.why)
+        ``derive`` is called before and after that. It returns the key with its parts, or raises an error if the files
+        that ``compute`` reads no longer give this key.
+        """
         if self.store is None:
-            self._compute(compute)
+            self._compute(compute, derive)
             return
-        with self.store.locked(self.stage, self.key.digest):
+        with self.store.locked(self.stage.folder, self.key.digest):
             if not self.is_forced and self._copy_from(self.store):
                 return
-            made = self._compute(compute)
+            made = self._compute(compute, derive)
             try:
                 if self.is_forced:
-                    self.store.set_aside(self.stage, made.digest)
-                if not self.add_to(self.store, made):  # from a node that our lock does not reach
+                    self.store.set_aside(self.stage.folder, made.digest)
+                if not add_to(self.store, self.stage, made, self.folder):  # from a node that our lock does not reach
                     self._copy_from(self.store)
             except ResourceError as error:  # the job must not fail, since Snakemake would delete its result
                 logger.warning("the next run will copy this result into the store: %s", error)
 
-    def restore(self) -> Key:
-        """Copy the result from the store. Raises :class:`ArtifactError` if it is no longer there."""
-        if not (self.store and (key := self._copy_from(self.store))):
-            raise ArtifactError(f"the stored result of {self.stage} is damaged or gone", cure="run again to compute it")
-        return key
-
-    def add_to(self, store: Store, key: Key) -> bool:
-        """Copy the files of a key file from the folder into a store. Returns False if it has that key already."""
-        files = {name: key.files[name] for name in files_in(self.folder, self.stored) if name in key.files}
-        return store.add(self.stage, key._replace(files=files), self.folder, may_link=self.may_link)
-
-    def with_files(self, key: Key) -> Key:
-        """A key with the files that the folder has now."""
-        names = files_in(self.folder, [*(self.outputs or ["*"]), *self.stored])
-        return key.with_files(self.folder, names or [KEY_FILE], hashed=self.is_hashed and bool(names))
-
-    def _compute(self, compute: Callable[[], None]) -> Key:
-        self._check_inputs()
+    def _compute(self, compute: Callable[[], None], derive: Callable[[], Key] | None) -> Key:
+        key = derive()._replace(digest=self.key.digest, owner=self.key.owner) if derive else self.key
         self._begin()
         started = time.monotonic()
         compute()
-        seconds = time.monotonic() - started
-        self._check_inputs()  # a file that has changed meanwhile would put a wrong result under this key
-        (made := self.with_files(self.key._replace(seconds=seconds))).save(self.key_file)
+        key = key._replace(seconds=time.monotonic() - started)
+        if derive:
+            derive()
+        (made := self._with_files(key)).save(self.folder / KEY_FILE)
         return made
 
-    def _copy_from(self, store: Store) -> Key | None:
-        if not store.has(self.stage, self.key.digest):
-            return None
-        self._begin(restoring=True)
-        if (stored := store.copy_out(self.stage, self.key.digest, self.folder, may_link=self.may_link)) is None:
-            return None
-        logger.info("restored from %s", store.entry(self.stage, self.key.digest))
-        key = self.key._replace(files=stored.files, seconds=stored.seconds)
-        if self.relabel:
-            self.relabel(self.folder, *self.key.owner.split("/")[:2])
-            key = self.with_files(key)
-        key.save(self.key_file)
-        return key
+    def _with_files(self, key: Key) -> Key:
+        """A key with the files that the folder has now."""
+        stage = self.stage
+        names = files_in(self.folder, ["*"] if stage.is_published else [*(stage.outputs or ["*"]), *stage.stored])
+        hashed = [name for name in names if name != CHECKED_WHEN_READ] if stage.is_published or self.store else []
+        return key._replace(
+            files=dict.fromkeys(names or [KEY_FILE], "") | dict(key.with_files(self.folder, hashed).files)
+        )
 
-    def _check_inputs(self) -> None:
-        for files in self.expected:
-            files.check()
-        for path, digest in self.inputs.items():
-            if not ((found := load_key(path)) and found.files and found.digest == digest):
-                why = "a flag such as --allowed-rules has left out its job, or something has changed since the start"
-                raise InputError(f"{path.parent} is outdated", why, "run again without such flags")
+    def _copy_from(self, store: Store) -> bool:
+        place, may_link = (self.stage.folder, self.key.digest), self.stage.per == "method"
+        if not store.has(*place):
+            return False
+        self._begin(restoring=True)
+        if (stored := store.copy_out(*place, self.folder, may_link=may_link)) is None:
+            return False
+        logger.info("restored from %s", store.entry(*place))
+        key = stored._replace(owner=self.key.owner)
+        if self.stage.relabel:
+            self.stage.relabel(self.folder, *key.owner.split("/")[:2])
+            key = self._with_files(key)
+        key.save(self.folder / KEY_FILE)
+        return True
 
     def _begin(self, *, restoring: bool = False) -> None:
-        """Mark the folder as unfinished, and remove the stored files of another result. A killed try keeps its own."""
-        if not self.outputs:  # a folder that appears at once, with no key file of an earlier result
+        """Mark the folder as unfinished, and remove the files of a finished result. A killed try keeps its own."""
+        if not self.stage.outputs:  # a folder that appears at once
             return
-        found = load_key(self.key_file)
-        if restoring or not found or found.files or found.digest != self.key.digest:
-            Key(self.key.digest).save(self.key_file)
-            for path in [path for pattern in self.stored for path in self.folder.glob(pattern)]:
+        found = load_key(self.folder / KEY_FILE)
+        if restoring or not found or found.files:
+            Key(self.key.digest).save(self.folder / KEY_FILE)
+            listed = [self.folder / name for name in (found.files if found else ())]
+            for path in [*listed, *(path for pattern in self.stage.stored for path in self.folder.glob(pattern))]:
                 remove(path)
 
 
-def run(*, keyed: KeyedResult, log: str) -> None:
-    """The job of a rule ``restore_STAGE``. The report shows the time that computing the result took."""
-    atomic.write_json(Path(log).with_suffix(".jsonl"), {"s": keyed.restore().seconds, "max_rss": None})
+def add_to(store: Store, stage: Stage, key: Key, folder: Path) -> bool:
+    """Copy the stored files of a result into a store. Returns False if that has an intact copy already."""
+    files = {name: key.files[name] for name in files_in(folder, stage.stored) if name in key.files}
+    return store.add(stage.folder, key._replace(files=files), folder, may_link=stage.per == "method")

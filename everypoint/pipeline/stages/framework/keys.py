@@ -1,38 +1,41 @@
-"""Gives each result its key. The workflow, shards, Python, checkpoints and the viewer all ask here.
+"""Derives the key of a step from its arguments. The workflow, its jobs, shards, Python and the viewer all ask here.
 
-A key covers the version of the stage, the options that affect it, the keys of its inputs, and the whole content of the
-user's files, weights and plug-ins. Names and paths do not count. Nor does an option at its default, so adding or
-deleting one changes no key. A changed default needs a new version of its stage.
+A key covers the version of the stage, its options, the keys of its inputs, and the whole content of the user's files,
+weights and plug-ins. Paths do not count. Nor does an option at its default, so adding or deleting one changes no key.
+A changed default needs a new version of its stage.
 """
 
 from __future__ import annotations
 
-import contextlib
 import functools
 import itertools
 import os
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Mapping
 from operator import attrgetter
 from pathlib import Path
-from typing import Any, NamedTuple, cast
+from typing import Any, NamedTuple
 
+from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.base.artifacts.runs.key import Key
 from everypoint.base.artifacts.runs.store import Store
 from everypoint.config.base import Options
-from everypoint.config.effects import flat_options
+from everypoint.config.effects import why_ignored
 from everypoint.config.extensions.used import plugins_in
+from everypoint.config.trackers import Preset
 from everypoint.config.tracking.semantic import DEFAULT_WEIGHTS, SemanticOptions
-from everypoint.config.user import Config
 from everypoint.data.assets.fetch import is_at_hand, locate
 from everypoint.data.assets.registry import registry
 from everypoint.errors import AssetError
-from everypoint.pipeline.stages.frames import PIXELS_VERSION
-from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, job_options, stage_named
-from everypoint.pipeline.stages.framework.job import Job
-from everypoint.pipeline.stages.framework.video import Video, source_files
+from everypoint.pipeline.stages import frames as frames_stage
+from everypoint.pipeline.stages.framework.declaration import CIRCUMSTANCES, Role, Step, stage_named
+from everypoint.pipeline.stages.framework.video import source_files
 from everypoint.trackers.bundled import VARIABLE as TRAINED
 
 PATHS = ("depth.folder", "geometry.depth.folder", "sparse.tracks.file", "optimize.array_folder")  # only content counts
+TABLES = {"queries", "objects"}  # files that may have the labels of several videos, of which its name selects its own
+MOST_REMEMBERED = 1024  # sets of options
+
+Choice = Callable[[Step, Key], bool]
 
 
 class Keys:
@@ -40,79 +43,160 @@ class Keys:
 
     Args:
         lacks_weights: whether a step must do without its optional weights. It also gets the step's key with them.
+        is_made: whether a step has a result with a key that the last release has derived in another way.
         frames: the key of frames that no stage decodes, such as an array.
-        objects: replaces the key of the objects beside the video. Empty: none are used.
+        objects: the key of objects that no stage segments; empty if there are none.
         reads_clips: False leaves out the content of videos and of the files beside them, as the plan of shards does.
     """
 
     def __init__(
         self,
-        lacks_weights: Callable[[Step, Key], bool] = lambda *_: False,
+        lacks_weights: Choice = lambda *_: False,
+        is_made: Choice = lambda *_: False,
         *,
         frames: Key | None = None,
         objects: str | None = None,
         reads_clips: bool = True,
     ) -> None:
-        self._lacks_weights, self._reads_clips = lacks_weights, reads_clips
+        self._lacks_weights, self._is_made, self._reads_clips = lacks_weights, is_made, reads_clips
         self._frames, self._objects = frames, objects
-        self._keys: dict[tuple[Video, str, str], Key] = {}
-        self._methods: dict[tuple[str, str], _Methods] = {}
+        self._keys: dict[tuple[Any, ...], Key] = {}
+        self._methods: dict[_Choices, _Methods] = {}
 
     def of(self, step: Step) -> Key:
-        """The key of a step."""
-        if (name := (step.video, step.stage.name, step.key)) not in self._keys:
-            self._keys[name] = self._derive(step)
+        """The key of a step, which all its parts share."""
+        if self._frames and step.stage.folder == "frames":
+            return self._frames
+        if (name := (step.video, step.stage.folder, step.name)) not in self._keys:
+            inputs = {of: [self.of(one.step) for one in given] for of, given in step.inputs().items()}
+            self._keys[name] = self.derive(step, inputs)
         return self._keys[name]
 
-    def _derive(self, step: Step) -> Key:
-        stage = step.stage
-        if self._frames and stage.whole == "frames":
-            return self._frames
-        if (name := (stage.name, step.key)) not in self._methods:  # they are the same for all videos
-            self._methods[name] = _methods_of(step)
-        methods, (options, settings) = self._methods[name], _options(step)
+    def derive(self, step: Step, inputs: Mapping[str, list[Key]]) -> Key:
+        """The key of a step whose inputs have these keys."""
+        if (choices := _Choices(step)) not in self._methods:  # most videos have the same
+            self._methods[choices] = _methods_of(step)
+        stage, methods = step.stage, self._methods[choices]
         parts = {
-            "stage": stage.whole if stage.role is Role.DECODING else stage.name,
+            "stage": stage.folder,
             "version": step.version(),
-            "options": methods.settings | settings,
-            "shot": step.video.shot if stage.name != "shots" else 0,
+            "options": methods.settings,
+            "shot": step.arguments.get("shot") if stage.role is Role.DECODING else shot_of(inputs),
             "files": _files(step) if self._reads_clips else None,
+            "pixels": step.video.pixel_content() if self._reads_clips and stage.folder == "frames" else None,
             "weights": methods.weights,
             "plugins": methods.plugins,
-            "inputs": self._inputs(step),
+            "inputs": self._inputs(step, inputs),
         }
-        key = Key.of(parts, methods.options | options)
+        key = Key.of(parts, methods.options)
+        if self._reads_clips and (former := stage.former(step, parts)):
+            key = old if self._is_made(step, old := Key.of(former, key.options)) else key
         if methods.has_optional_weights and self._lacks_weights(step, key):
             return Key.of(parts | {"missing weights": DEFAULT_WEIGHTS}, key.options)
         return key
 
-    def _inputs(self, step: Step) -> dict[str, list[str]]:
-        """The keys of what a step reads, by its arguments."""
-        found = {
-            name: [self.of(one.step).digest for one in (given if isinstance(given, list) else [given])]
-            for name, given in step.inputs().items()
-            if name != "objects" or self._objects is None
-        }
-        if self._objects and "objects" in step.stage.inputs:
+    def _inputs(self, step: Step, inputs: Mapping[str, list[Key]]) -> dict[str, list[str]]:
+        """The digests of what a step reads, by its arguments. The parts of one result share theirs."""
+        stage, found = step.stage, {}
+        for name, keys in inputs.items():
+            if name in ("frames", "meta"):
+                found["frames"] = [_pixels(keys[0]) if stage.role is Role.EXPENSIVE else keys[0].digest]
+            elif name not in stage.unkeyed and (name != "objects" or self._objects is None):
+                found[name] = list(dict.fromkeys(key.digest.partition("-")[0] for key in keys))
+        if self._objects and "objects" in stage_named(stage.folder).input_names:
             found["objects"] = [self._objects]
-        if step.stage.role is not Role.DECODING:
-            frames = step.other("frames")
-            is_expensive = step.stage.role is Role.EXPENSIVE
-            found["frames"] = [self._pixels(frames) if is_expensive else self.of(frames).digest]
         return found
 
-    def _pixels(self, frames: Step) -> str:
-        """The key of the frames alone. Their times and their description do not affect an expensive stage."""
-        parts, entry = dict(self.of(frames).parts), frames.video.entry
-        parts["version"] = [PIXELS_VERSION, frames.stage.corrections(frames) if entry else 0]
-        parts["inputs"] = frames.video.shot and stage_named("shots").version  # they have the same files and options
-        if entry and entry.kind == "video" and not entry.further:
-            parts["options"] = {path: of for path, of in parts.get("options", {}).items() if path != "frames.clock"}
-        return Key.of(parts, {}).digest
+
+def shot_of(inputs: Mapping[str, list[Key]]) -> int:
+    """The number of the shot that results with these keys belong to; 0 for a whole video."""
+    return max((keys[0].parts.get("shot", 0) for keys in inputs.values()), default=0)
+
+
+def _pixels(frames: Key) -> str:
+    """The key of the frames alone. Their times and their description do not affect an expensive stage."""
+    parts, files = dict(frames.parts), frames.parts.get("files")
+    parts["version"] = [frames_stage.PIXELS_VERSION, max(0, parts.get("version", 0) - frames_stage.VERSION)]
+    parts["inputs"] = parts.get("shot") and stage_named("shots").version  # they have the same files and options
+    if isinstance(files, list):
+        content, kind, *others = files
+        parts["files"], options = [parts.pop("pixels", content), kind, *others], parts.get("options", {})
+        is_one_file = kind == "video" and len(others) == 3  # the names of joined files would follow
+        if is_one_file and options.keys().isdisjoint(("frames.start_time", "frames.end_time")):
+            parts["options"] = {path: value for path, value in options.items() if path != "frames.clock"}
+    return Key.of(parts, {}).digest
+
+
+def _files(step: Step) -> list[Any]:
+    """The digests of the user's files that a step reads."""
+    video = step.video
+    if step.stage.role is Role.DECODING:
+        entry = step.entry
+        is_named = entry.further or source_files(entry)[0] != entry.path  # by a clock in the names, or as a series
+        names = [file.name for file in entry.files] if is_named else []
+        return [video.source_content(), entry.kind, entry.key, entry.selector, entry.listing.episode_fps, *names]
+    beside = {kind: video.content(path) for kind, path in step.files_beside().items()}
+    names = [step.entry.name, step.entry.path.name] if TABLES & beside.keys() else []
+    return [*map(video.content, step.named_files()), *filter(None, [beside, step.excerpt()]), *names]
+
+
+class _Choices:
+    """The arguments of a step that are no files. Options count as equal only if they are one object, which is fast."""
+
+    def __init__(self, step: Step) -> None:
+        self.step, self.ignored = step, tuple(step.stage.ignored(step))
+        skipped = _not_options(step.stage.name)
+        self.values = {name: value for name, value in step.arguments.items() if name not in skipped}
+        values = ((name, id(value) if isinstance(value, Options) else value) for name, value in self.values.items())
+        self._identity = step.stage.name, self.ignored, *values
+
+    def __hash__(self) -> int:
+        return hash(self._identity)
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, _Choices) and self._identity == other._identity
+
+
+@functools.cache
+def _not_options(name: str) -> set[str]:
+    stage = stage_named(name)
+    return {"entry", *CIRCUMSTANCES, *stage.unkeyed, *stage.input_names, *stage.file_names}
+
+
+@functools.lru_cache(MOST_REMEMBERED)
+def _options(choices: _Choices) -> tuple[dict[str, Any], dict[str, Any]]:
+    """All options of a step by their paths in the configuration, and those of them that count."""
+    step, options, settings = choices.step, dict[str, Any](), dict[str, Any]()
+    for name, value in choices.values.items():
+        if isinstance(value, Preset):
+            sections = tuple(f"{section}." if section else "" for section in step.stage.sections(step))
+            read = {
+                path: of for path, of in value.settings(with_defaults=True).items() if f"{path}.".startswith(sections)
+            }
+            options |= read
+            settings |= {
+                path: of for path, of in value.settings().items() if path in read and not why_ignored(value, path)
+            }
+        elif isinstance(value, Options):
+            section = name if name != "options" else "frames" if step.stage.role is Role.DECODING else step.stage.name
+            options |= {f"{section}.{path}": of for path, of in value.settings(with_defaults=True).items()}
+            settings |= {f"{section}.{path}": of for path, of in value.settings().items()} or {}
+        elif name != "source":  # which only chooses the sections of a preset
+            options[name] = settings[name] = value
+    ignored = tuple(f"{path}." for path in choices.ignored)
+    options = ({"seed": 0} if "seed" in step.stage.types else {}) | options
+    return options, {path: value for path, value in settings.items() if not f"{path}.".startswith(ignored)}
+
+
+def method_name(kind: str, step: Step) -> str:
+    """The name of an intermediate result: its method, and a hash of its options and of the names of its inputs."""
+    settings = {path: value for path, value in _options(_Choices(step))[1].items() if path != "seed"}
+    inputs = [one.name for source in step.sources() for one in source.with_inputs() if one.name]
+    return f"{kind}-{fingerprint_of([settings, inputs])[:6]}"
 
 
 class _Methods(NamedTuple):
-    """The parts of a key that a preset chooses: all its options, those that count, its weights and its plug-ins."""
+    """The parts of a key that its options decide: all of them, those that count, its weights and its plug-ins."""
 
     options: dict[str, Any]
     settings: dict[str, Any]
@@ -122,77 +206,29 @@ class _Methods(NamedTuple):
 
 
 def _methods_of(step: Step) -> _Methods:
-    jobs, weights = step.jobs(), weights_of(step)
-    options = {path: value for job in jobs for path, value in job.values.items()}
-    settings = _without_paths(step, {path: value for job in jobs for path, value in job.settings.items()})
-    digests = [step.video.content(path) if (path := weight_file(name)) else name for name, _ in weights]
-    if step.stage.whole in ("tracks", "long_tracks", "optimize", "propagate") and (trained := os.environ.get(TRAINED)):
-        digests.append(step.video.content(Path(trained)))
-    used = plugins_in(*(method for job in jobs for method in job.methods), *_networks_of(step))
-    plugins = {name: step.config.plugin_code.get(name) or digest() for name, digest in used.items()}
-    return _Methods(options, settings, digests, any(itertools.starmap(is_optional, weights)), plugins)
-
-
-def _options(step: Step) -> tuple[dict[str, Any], dict[str, Any]]:
-    """The other options of a step by their paths in the configuration, and those of them that count."""
-    options, defaults = _flat_options(step), _defaults(step.stage)
-    ignored = set(step.stage.ignored(step))
-    settings = {path: value for path, value in options.items() if value != defaults.get(path, {})}
-    return options, _without_paths(step, {path: value for path, value in settings.items() if path not in ignored})
-
-
-def _flat_options(step: Step, *skipped: type[Exception]) -> dict[str, Any]:
-    stage, found = step.stage, {}
-    for name, value in stage.options.items():
-        if value is not job_options:
-            section = name if name != "options" else "frames" if stage.role is Role.DECODING else stage.name
-            with contextlib.suppress(*skipped):
-                found[section] = value(step)
-    return flat_options(found)
-
-
-@functools.cache
-def _defaults(stage: Stage) -> dict[str, Any]:
-    """The options of a stage in the default configuration. Those that depend on a video or preset have none."""
-    return _flat_options(Step(stage, Video(Config.model_validate({}), "", None)), AttributeError)
-
-
-def _without_paths(step: Step, settings: dict[str, Any]) -> dict[str, Any]:
-    """Options with the content of weight files in place of their paths, and without the paths of other files."""
+    video, steps, weights = step.video, step.inner(), weights_of(step)
+    options, settings = dict[str, Any](), dict[str, Any]()
+    for one in dict.fromkeys([*steps, step]):
+        values, counting = _options(_Choices(one))
+        options |= values
+        settings |= {path: value for path, value in counting.items() if path != "seed" or one is step}
+    if step.stage.inner:
+        settings["window_frames"] = options["window_frames"] = step.options.window_frames
     files = {path: weight_file(of) for path, of in settings.items() if path.endswith("weights") and isinstance(of, str)}
-    contents = {path: step.video.content(file) for path, file in files.items() if file}
-    return {path: value for path, value in (settings | contents).items() if path not in PATHS}
-
-
-def _files(step: Step) -> list[Any]:
-    """The digests of the user's files that a step reads, each in the place of its role."""
-    stage, video = step.stage, step.video
-    if stage.role is Role.DECODING:
-        entry = step.entry
-        is_named = entry.further or source_files(entry)[0] != entry.path  # by a clock in the names, or as a series
-        names = [file.name for file in entry.files] if is_named else []
-        return [video.source_content(), entry.kind, entry.key, entry.selector, entry.listing.episode_fps, *names]
-    paths = list(stage.files(step)) if stage.files else []
-    found = [path and video.content(path) for path in paths]
-    while found and not found[-1]:
-        found.pop()
-    # Labels that are not named after their video may be those of several videos, and its name selects its own.
-    if stage.per == "video" and any(path and not _is_named_after(path, step.entry.path) for path in paths):
-        found.append(video.name)
-    return [*found, *filter(None, [step.excerpt()])]
-
-
-def _is_named_after(file: Path, video: Path) -> bool:
-    return file != video and file.name.startswith(f"{video.name if video.is_dir() else video.stem}.")
-
-
-def _networks_of(step: Step) -> Iterable[Options]:
-    return step.stage.weights(step.config, cast(Job, step.scope and step.job))
+    settings |= {path: video.content(file) for path, file in files.items() if file}
+    digests = [video.content(path) if (path := weight_file(name)) else name for name, _ in weights]
+    if step.stage.whole in ("tracks", "long_tracks", "optimize", "propagate") and (trained := os.environ.get(TRAINED)):
+        digests.append(video.content(Path(trained)))
+    used = plugins_in(*(part for one in steps for part in (*one.stage.methods(one), *one.stage.weights(one))))
+    plugins = {name: video.config.plugin_code.get(name) or digest() for name, digest in used.items()}
+    settings = {path: value for path, value in settings.items() if path not in PATHS}
+    return _Methods(options, settings, digests, any(itertools.starmap(is_optional, weights)), plugins)
 
 
 def weights_of(step: Step) -> list[tuple[str, Any]]:
     """The names of the weights that a step loads, each with the options that name it."""
-    named = ((part, section, name) for part in _networks_of(step) for section, name in part.weights_used() if name)
+    parts = (part for one in step.inner() for part in one.stage.weights(one))
+    named = ((part, section, name) for part in parts for section, name in part.weights_used() if name)
     return [(name, attrgetter(section)(part) if section else part) for part, section, name in named]
 
 
@@ -212,10 +248,15 @@ def has_optional_weights(assets: str | None, *, download: bool = True) -> bool:
         return False
 
 
-def lacking_weights(store: Store, assets: str | None) -> Callable[[Step, Key], bool]:
-    """The argument ``lacks_weights`` of :class:`Keys`. A stored result that has had the weights always counts."""
-    has_weights = functools.cache(lambda: has_optional_weights(assets))
-    return lambda step, key: not (store.has(step.stage.name, key.digest) or has_weights())
+def is_in(store: Store) -> Choice:
+    """A function that tells whether a store has the result of a step with some key."""
+    return lambda step, key: store.has(step.stage.folder, key.of_part(next(iter(step.parts), step.part)).digest)
+
+
+def lacking_weights(is_made: Choice, has_weights: Callable[[], bool]) -> Choice:
+    """The argument ``lacks_weights`` of :class:`Keys`. A finished result that has had the weights always counts."""
+    has_weights = functools.cache(has_weights)
+    return lambda step, key: not (is_made(step, key) or has_weights())
 
 
 def weight_file(name: str) -> Path | None:

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import inspect
-from collections.abc import Callable
+import functools
+from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, get_origin
 
 import numpy as np
 
@@ -14,16 +14,13 @@ from everypoint.base.artifacts.runs.key import Key
 from everypoint.base.artifacts.runs.store import Store
 from everypoint.base.artifacts.video import VideoMeta, stored_with_meta, write_meta, write_video
 from everypoint.pipeline.clip.footage import Footage
-from everypoint.pipeline.jobs.job import arguments_from
-from everypoint.pipeline.stages.framework.declaration import Frames, Input, Inputs, Role, Step
+from everypoint.pipeline.stages.framework.declaration import Input, Role, Step
 from everypoint.pipeline.stages.framework.keyed import KeyedResult
-from everypoint.pipeline.stages.framework.keys import Keys, lacking_weights
-
-ONE_SHARD = "1of1"
+from everypoint.pipeline.stages.framework.keys import Keys, has_optional_weights, is_in, lacking_weights
 
 
 class Runner:
-    """Makes the results of stages for one opened video. Those that its folder or its store has already are kept.
+    """Makes the results of steps for one opened video. Those that its folder or its store has already are kept.
 
     A stage whose ``run`` takes ``footage`` gets the frames in memory. They are written to disk only for other stages.
 
@@ -34,7 +31,7 @@ class Runner:
         store: keeps the expensive results. With it, the folders of results are named after their keys.
         frames: the key of the frames, unless they follow from the video's source and the configuration.
         objects_key: that of the given ``labels``; empty without any. None: the stage objects makes them.
-        given: arguments that replace the declared inputs, outputs or arguments of their names in every stage.
+        given: arguments that replace those of their names in every step.
     """
 
     def __init__(
@@ -50,30 +47,30 @@ class Runner:
         self._footage, self._folder, self._threads, self._given = footage, folder, threads, given
         self._store, self._frames = store, folder / "frames"
         if store:
-            self._keys = Keys(lacking_weights(store, footage.config.assets), frames=frames, objects=objects_key)
+            lacks = lacking_weights(is_in(store), functools.partial(has_optional_weights, footage.config.assets))
+            self._keys = Keys(lacks, is_in(store), frames=frames, objects=objects_key)
             self._frames /= fingerprint_of([footage.meta.as_json(), frames and frames.digest])[:12]
 
-    def made(self, step: Step) -> str:
-        """Compute a step and its inputs unless they exist, and return the path of its first output.
-
-        A stage without declared outputs writes a folder per shard. Here it runs as a single shard.
-        """
-        stage, shard = step.stage, "" if step.stage.outputs else ONE_SHARD
-        key = self._keys.of(step) if self._store else Key(step.key)
-        place = self._folder / stage.name / key.digest
-        files = stage.outputs or {"output": shard}
-        outputs = {name: str(place / file) for name, file in files.items() if name not in self._given}
+    def made(self, step: Step) -> Path:
+        """Compute a step and its inputs unless they exist, and return the path of its first output or first part."""
+        stage, step = step.stage, step.jobs()[0]
+        key = self._keys.of(step) if self._store else Key(step.name or stage.name)
+        folder = self._folder / stage.folder / key.digest / step.part
         if self._store:
-            result = KeyedResult.of(step, key.of_shard(shard), place / shard, self._store)
+            result = KeyedResult.of(step, key, folder, self._store)
             if not result.is_finished():
-                result.make(lambda: self._run(step, outputs, result.key.digest))
-        elif not all(Path(path).exists() for path in outputs.values()):
-            self._run(step, outputs, "")
-        return next(iter(outputs.values()))
+                result.make(lambda: self._run(step, folder / stage.result, result.key.digest))
+        elif not (folder / stage.result).exists():
+            self._run(step, folder / stage.result, "")
+        return folder / stage.result
 
-    def input_paths(self, inputs: Inputs) -> dict[str, Any]:
-        """Make these inputs, and return their paths as a stage takes them."""
-        return {name: self._path(one) for name, one in inputs.items() if name not in self._given}
+    def input_paths(self, step: Step, names: Iterable[str]) -> dict[str, Any]:
+        """Make these inputs of a step, as far as it has them, and return their paths as its stage takes them."""
+        inputs, found = step.inputs(), {}
+        for name in (name for name in names if name in inputs and name not in self._given):
+            paths = list(map(self._path, inputs[name]))
+            found[name] = paths if get_origin(step.stage.types[name]) is Sequence else paths[0]
+        return found
 
     def store_frames(self) -> Path:
         """Write ``frames.npy`` unless it is there, and return its path."""
@@ -93,24 +90,17 @@ class Runner:
             write_meta(path.parent, self._footage.meta)
         return path
 
-    def _path(self, given: Input | list[Input]) -> Any:
-        if isinstance(given, list):
-            return list(map(self._path, given))
+    def _path(self, given: Input) -> Path:
         if given.step.stage.role is Role.DECODING:
-            return str(self._described())
-        first = self.made(given.step)
-        return str(Path(first).with_name(given.file)) if given.file else [first]
+            return self.store_frames() if given.file == "frames.npy" else self._described()
+        return self.made(given.step).with_name(given.file) if given.file else self.made(given.step)
 
-    def _run(self, step: Step, outputs: dict[str, str], digest: str) -> None:
+    def _run(self, step: Step, output: Path, digest: str) -> None:
         stage, footage = step.stage, self._footage
-        taken = inspect.signature(stage.run).parameters
-        values = outputs | self.input_paths(step.inputs())
-        values |= {name: value(step) for name, value in stage.parameters.items() if name in taken}
-        values |= {"output": next(iter(outputs.values())), "meta": str(self._described()), "footage": footage}
-        values |= {"video": step.video.name, "preset": step.key, "shard": ONE_SHARD}
-        values |= {"device": footage.config.device, "threads": self._threads, "digest": digest}
-        if step.frames() is Frames.ALL and "footage" not in taken:
-            values["frames"] = str(self.store_frames())
-        Path(values["output"]).parent.mkdir(parents=True, exist_ok=True)
-        runtime = step.job.runtime if step.scope and step.job.stage == stage.name else {}
-        stage.run(**arguments_from(values | self._given, stage.run, runtime))
+        inputs = [name for name in step.inputs() if name != "frames" or "footage" not in stage.types]
+        values = {name: value for name, value in step.arguments.items() if name not in stage.input_names}
+        values |= self.input_paths(step, inputs) | {"output": output, "footage": footage, "digest": digest}
+        values |= {"video": step.video.name, "preset": step.name, "part": step.part}
+        values |= {"device": footage.config.device, "threads": self._threads} | self._given
+        output.parent.mkdir(parents=True, exist_ok=True)
+        stage.run(**{name: value for name, value in values.items() if name in stage.types})

@@ -20,6 +20,7 @@ from everypoint.data.video.sources.discover import Entry, only_entry
 from everypoint.pipeline.stages import frames as frames_stage
 from everypoint.pipeline.stages.applications import overlay as overlay_stage
 from tests.shared import shared
+from tests.stages import call
 from tests.unit.data.video.test_sidecars import META
 
 FRAMES = np.zeros((3, 24, 32, 3), np.uint8)
@@ -89,10 +90,17 @@ def test_the_video_has_the_sound_of_its_frames_and_their_pixels(film, tmp_path):
 
 
 def test_the_overlay_has_the_sound_too(film, tmp_path):
-    frames_stage.run(entry=film, options={"start": 8}, output=(frames := str(tmp_path / "frames" / "frames.npy")))
+    call(frames_stage, entry=film, options={"start": 8}, output=(frames := str(tmp_path / "frames" / "frames.npy")))
     everypoint.track(film.path, grid=2, preset="draft", start=8).save(tmp_path / "tracks.npz")
     files = {name: str(tmp_path / f"{name}.mp4") for name in ("overlay", "trails")}
-    overlay_stage.run(tracks=str(tmp_path / "tracks.npz"), options={}, frames=frames, entry=film, **files)
+    call(
+        overlay_stage,
+        tracks=str(tmp_path / "tracks.npz"),
+        options={},
+        frames=frames,
+        entry=film,
+        output=files["overlay"],
+    )
     assert beep(files["overlay"]) == pytest.approx([0.4, 1.2], abs=0.025)
 
 

@@ -20,6 +20,7 @@ from everypoint.data.video.decoding.stills import STILL_FPS
 from everypoint.data.video.reader import Reader
 from everypoint.data.video.sources.discover import only_entry
 from everypoint.pipeline.stages.applications import measure
+from tests.stages import call
 from tests.unit.applications.measure.made import GRID, moved, tracks_of
 from tests.unit.data.video.clips import LOSSLESS, encode, pattern, run
 
@@ -118,7 +119,7 @@ def test_the_run_and_the_table_tell_of_an_assumed_rate(tmp_path):
     entry, table = stack(tmp_path / "a.tif", ""), tmp_path / "a/measure/draft/measures.csv"
     gliding(read_frames(entry, FramesOptions(start=4))[1], (1, 1)).save(tmp_path / "tracks.npz")
     for options, base, notes in (({}, "frames", 1), ({"capture_fps": 5}, "capture_fps", 0)):
-        measure.run(tracks=str(tmp_path / "tracks.npz"), entry=entry, options=options, output=str(table))
+        call(measure, tracks=str(tmp_path / "tracks.npz"), file=entry.measure, options=options, output=str(table))
         rows = pd.read_csv(table)
         assert (set(rows.time_base), len(notes_of(tmp_path / "a"))) == ({base}, notes)
     assert (rows.t.tolist(), rows.frame.tolist()) == (list(range(6)), list(range(4, 10)))

@@ -30,7 +30,7 @@ def made(results: Path, video: str = "dog") -> dict[str, list[Result]]:
     ]
     for preset in PRESETS:
         files += [("evaluate", preset, "metrics.json"), ("overlay", preset, "overlay.mp4")]
-    return {video: [Result.of(str(results), video, stage, key, file=file) for stage, key, file in files]}
+    return {video: [Result.of(f"{results}/{video}", *of[:2], "/".join(filter(None, of))) for of in files]}
 
 
 @pytest.fixture
@@ -104,7 +104,7 @@ def test_a_missing_file_is_a_failure_of_its_preset(results: Path) -> None:
 def test_what_another_configuration_left_behind_is_not_shown(results: Path) -> None:
     for file in ("overlay/best/trails.mp4", "export/best/nuke/a.txt", "export/best/csv/tracks.csv"):
         atomic.write_bytes(results / "dog" / file, b"x")
-    files = [*made(results)["dog"], Result.of(str(results), "dog", "export", "best", "csv")]
+    files = [*made(results)["dog"], Result.of(f"{results}/dog", "export", "best", "export/best/csv")]
     (dog,) = collect(results, {"dog": files}, PRESETS)
     assert (dog.results["best"].trails, dog.results["best"].exports) == (None, [results / "dog/export/best/csv"])
 

@@ -117,9 +117,9 @@ def test_other_names_pass(name):
 
 def test_paths_that_get_too_long_are_refused_before_the_run(monkeypatch):
     monkeypatch.setattr(system, "longest_path", lambda: 259)
-    driver.check_length("/" + "r" * 100, ["a", "mouse-12-camera-3"])
+    driver.check_length("/" + "r" * 80, ["a", "mouse-12-camera-3"])
     with pytest.raises(ConfigError, match=r"results of v{64}: their paths may exceed 259 characters; choose a shorter"):
-        driver.check_length("/" + "r" * 100, ["a", "v" * 64])
+        driver.check_length("/" + "r" * 80, ["a", "v" * 64])
 
 
 def test_a_result_that_snakemake_cannot_remove_is_one_sentence(tmp_path, monkeypatch, capfd):

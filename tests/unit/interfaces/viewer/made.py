@@ -26,6 +26,7 @@ from everypoint.interfaces.viewer.opened import Opened
 from everypoint.interfaces.viewer.tracking import improving
 from everypoint.interfaces.viewer.videos import find_videos
 from everypoint.pipeline.stages import queries
+from tests.stages import call
 from tests.unit.base.artifacts.made import save_video
 
 FRAMES, HEIGHT, WIDTH = 12, 48, 64
@@ -133,7 +134,7 @@ def track_saved(results: Path, presets: dict[str, float]) -> None:
     """Run the stage that reads the saved points, and let each preset track them some pixels below their queries."""
     (video,) = find_videos(results)
     frames, output = video.results / "frames" / "frames.npy", video.results / "queries" / "queries.npz"
-    queries.run(entry=video.entry, options={}, evaluate={}, frames=frames, output=output)
+    call(queries, entry=video.entry, options={}, evaluate={}, frames=frames, output=output)
     points, ids, _ = load_queries(output)
     for name, below in presets.items():
         xy = np.repeat(points[None, :, 1:], FRAMES, axis=0) + np.array([0, below])

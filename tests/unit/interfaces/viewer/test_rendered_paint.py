@@ -14,6 +14,7 @@ from everypoint.data.video.masks import PALETTE, decoded, encoded
 from everypoint.interfaces.viewer.videos import find_videos
 from everypoint.pipeline.clip.clip import Clip
 from everypoint.pipeline.stages.applications import propagate
+from tests.stages import call
 from tests.unit.interfaces.viewer import made
 from tests.unit.interfaces.viewer.test_server import client
 
@@ -37,8 +38,18 @@ def render(results):
     (video,) = find_videos(results)
     frames, output = video.results / "frames", video.results / "propagate" / "quick"
     files = {"meta": str(frames / "meta.json"), "frames": str(frames / "frames.npy"), "output": str(output)}
-    options = load_preset("quick").model_dump()
-    propagate.run(entry=video.entry, options=options, preset="quick", device="cpu", threads=1, **files)
+    options = load_preset("quick")
+    call(
+        propagate,
+        entry=video.entry,
+        options=options,
+        paint={},
+        results=str(video.results),
+        preset="quick",
+        device="cpu",
+        threads=1,
+        **files,
+    )
     return np.array(Image.open(sorted(output.glob("*.png"))[5]))
 
 

@@ -11,9 +11,9 @@ from everypoint.config.presets import load_preset
 from everypoint.errors import ConfigError, InputError
 from everypoint.geometry import sample_resized
 from everypoint.motion.training.video import ARRAY, TrainingVideo, read_array
-from everypoint.pipeline.plan.preset_jobs import optimize_job
 from everypoint.plugins import Training
 from tests.fakes.cuda import fake_cuda
+from tests.stages import steps_of
 from tests.unit.motion.inputs.long_tracks.made import images, small
 
 META = VideoMeta("clip", "", "", 10.0, 3, 20, 30, 40, 60, start=1, stride=2)
@@ -60,9 +60,13 @@ def test_declarations_become_inputs_and_mistakes_are_found_while_planning():
     def job(options=None, **changes):
         changes["optimize"] = {"extra_losses": {"mine": 1}, "plugin_options": options or {}}
         with passing({"mine": Training(features=True, depth=True)(lambda batch, power=1: batch)}):
-            return optimize_job("omnimotion", load_preset("omnimotion", {"omnimotion": changes}))
+            return next(
+                of
+                for of in steps_of("omnimotion", load_preset("omnimotion", {"omnimotion": changes}))
+                if of.stage.name == "optimize"
+            )
 
-    assert job(depth={"kind": "constant"}).inputs.keys() == {"matches", "features", "depth"}
+    assert job(depth={"kind": "constant"}).inputs().keys() == {"frames", "matches", "features", "depth"}
     with pytest.raises(ConfigError, match="mine reads depth"):
         job()
     with pytest.raises(ConfigError, match=r"mine cannot be called.*powr"):

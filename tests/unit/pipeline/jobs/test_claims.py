@@ -2,28 +2,22 @@
 
 import itertools
 import os
-import pickle
 import runpy
 import sys
 from types import SimpleNamespace
 
 import pytest
 
-from everypoint.config.presets import load_preset, preset_names
+from everypoint.interfaces.commands import stage
 from everypoint.pipeline.jobs import devices
 from everypoint.pipeline.jobs.gpu_requests import NEEDED_GPUS
-from everypoint.pipeline.plan.preset_jobs import jobs_of
-from everypoint.pipeline.stages.framework.registry import all_stages
+from everypoint.pipeline.stages.framework.command import Command
+from everypoint.pipeline.stages.framework.declaration import all_stages
 from tests.shared import ROOT
 from tests.unit.pipeline.jobs import test_job
 
-snakemake = test_job.snakemake
-GPU_JOBS = [  # script, rule, function, GPUs
-    *(("scripts/stage.py", name, f"{of.module}.run", 1) for name, of in all_stages().items() if of.gpu_speed),
-    ("scripts/shard.py", "tracks", "everypoint.pipeline.shards.job.run", 1),
-    ("pips_training/scripts/stage.py", "train", "everypoint.pips_training.stages.train.run", 2),
-    ("pips_training/scripts/stage.py", "measure", "everypoint.pips_training.stages.measure.measure", 1),
-]
+fields = test_job.fields
+GPU_STAGES = [name for name, of in all_stages().items() if of.gpu_speed]
 
 
 class Files(list):
@@ -50,17 +44,31 @@ def new_process(tmp_path, monkeypatch):
         os.close(lock)
 
 
-@pytest.mark.parametrize(("script", "rule", "function", "gpus"), GPU_JOBS)
-def test_jobs_take_all_gpus_and_share_none(script, rule, function, gpus, snakemake, new_process, monkeypatch, tmp_path):
+@pytest.mark.parametrize("name", [*GPU_STAGES, "shard"])
+def test_jobs_take_all_gpus_and_share_none(name, fields, new_process, monkeypatch):
+    """Not even the options are parsed before, since that imports plug-ins."""
     seen = []
+    for function in (f"{Command.__module__}.Command.run", "everypoint.pipeline.shards.job.run"):
+        monkeypatch.setattr(function, lambda *_, **__: seen.append(os.environ.get(devices.VISIBLE, "cpu")))
+    own = ["--results=results"] if name == "shard" else ["--key=key", "--store=store", "--options=unreadable"]
+    for count in (0, 1, 1, 1, 1):
+        new_process()
+        flags = [flag for flag in own if name != "pseudo_depth" or "options" not in flag]
+        stage.main([name, f"--output={fields.outputs[0]}", f"--log={fields.log}", f"--gpus={count}", *flags])
+    assert ",".join(seen) == "cpu,0,1,2,3"
+
+
+@pytest.mark.parametrize(("rule", "function", "gpus"), [("train", "train.run", 2), ("measure", "measure.measure", 1)])
+def test_so_do_the_jobs_that_train_pips(rule, function, gpus, fields, new_process, monkeypatch):
+    seen, script = [], str(ROOT / "pips_training/scripts/stage.py")
+    function = f"everypoint.pips_training.stages.{function}"
     monkeypatch.setattr(function, lambda device: seen.append(os.environ.get(devices.VISIBLE, device)))
-    runtime = {"device": "auto", "rules": {rule: rule}, "options": {}}
-    vars(snakemake).update(rule=rule, threads=1, config={"runtime": runtime})
-    vars(snakemake).update(input=Files(), output=Files([str(tmp_path / "result")]))
+    snakemake = SimpleNamespace(rule=rule, threads=1, config={"runtime": {"device": "auto", "options": {}}})
+    vars(snakemake).update(input=Files(), output=Files(fields.outputs), log=[fields.log], wildcards={}, params={})
     for count in [0, *[gpus] * (4 // gpus)]:
         new_process()
         snakemake.resources = {"gpu": count, NEEDED_GPUS: count}
-        runpy.run_path(str(ROOT / script), {"snakemake": snakemake}, "__main__")
+        runpy.run_path(script, {"snakemake": snakemake}, "__main__")
     assert ",".join(seen) == "cpu,0,1,2,3"
 
 
@@ -70,12 +78,3 @@ def test_a_worker_keeps_the_gpu_of_its_job(new_process):
     new_process(**os.environ)
     assert devices.claim() == []
     assert os.environ[devices.VISIBLE] == "0"
-
-
-@pytest.mark.parametrize("name", preset_names())
-def test_the_parameters_of_a_job_load_no_method_until_they_are_used(name):
-    jobs = jobs_of(name, load_preset(name))
-    copies = pickle.loads(pickle.dumps(jobs))
-    assert repr(copies) == repr(jobs)
-    assert not any("of" in vars(job) for job in copies)
-    assert copies == jobs

@@ -24,7 +24,7 @@ def run(tmp_path, monkeypatch):
 
     def run(code, modules=(), watching=contextlib.nullcontext, **names):
         (script := tmp_path / f"job {threading.get_ident()}.py").write_text(code)
-        return server.run(str(script), modules, os.environ | names, watching)
+        return server.run([str(script)], modules, os.environ | names, watching)
 
     with contextlib.closing(ForkServer()) as server:
         yield run
@@ -82,8 +82,8 @@ def test_a_signal_to_the_processes_above_a_script_never_stops_the_next(run, abov
 def test_the_server_of_the_workflow_has_one_thread_and_a_job_its_own_number(run):
     import snakemake.api  # noqa: F401
 
-    from everypoint.pipeline.plan.patches.forks import OF_ALL
-    from everypoint.pipeline.stages.framework.registry import all_stages
+    from everypoint.pipeline.plan.patches.commands import OF_ALL
+    from everypoint.pipeline.stages.framework.declaration import all_stages
 
     modules = sorted(set(OF_ALL).union(*(stage.imports for stage in all_stages().values())))
     code = f"import psutil, sys, torch; assert sys.modules.keys() >= set({modules});"

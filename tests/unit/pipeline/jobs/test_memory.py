@@ -102,7 +102,8 @@ def test_every_rule_with_a_job_has_a_cure_whose_keys_exist():
     page = (ROOT / "docs/config.md").read_text()
     files = [*(ROOT / "rules").glob("*.smk"), ROOT / "pips_training" / "Snakefile"]
     trivial = {"all", "index", "clips", "test", "stage", "torch_stage"}
-    assert {name for file in files for _, name, _ in rules(file.read_text())} - trivial == set(LOWER)
+    copying = {"features_part", "join", "publish", "publish_file", "publish_folder"}  # the first counts as features
+    assert {name for file in files for _, name, _ in rules(file.read_text())} - trivial - copying == set(LOWER)
     for rule, cure in LOWER.items():
         for key in re.findall(r"\b[a-z]\w*(?:\.[a-z]\w*)+", cure):
             section, _, inner = key.partition(".")  # a method's keys stand in a table of their own

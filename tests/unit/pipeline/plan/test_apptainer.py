@@ -7,12 +7,11 @@ from types import SimpleNamespace
 import pytest
 
 from everypoint.pipeline.plan.patches.apptainer import apptainer_arguments
-from everypoint.pipeline.stages.framework.expected_files import ExpectedFiles
 
 
-def arguments(**values):
-    job = {"input": [], "output": ["tracks.npz"], "params": [], "config": {}, "wildcards": {}, "resources": {}}
-    return shlex.split(apptainer_arguments(SimpleNamespace(**job | values, singularity_args="--own")))
+def arguments(command=(), **values):
+    job = {"input": [], "output": ["tracks.npz"], "wildcards": {}, "resources": {}}
+    return shlex.split(apptainer_arguments(SimpleNamespace(**job | values, singularity_args="--own"), list(command)))
 
 
 def bound(**values):
@@ -28,8 +27,8 @@ def test_only_jobs_with_a_gpu_get_its_driver(resources, has_gpu):
 def test_links_options_and_caches_are_bound_but_no_folder_of_the_system(tmp_path, monkeypatch):
     (tmp_path / "0.png").symlink_to("/var/log/0.png")
     assert "/var/log" not in bound()
-    assert "/var/log" in bound(params=[ExpectedFiles([tmp_path])])
-    assert "/var/log" in bound(config={"overrides": {"weights": "/var/log/raft.pth"}})
-    assert not {"/", "/etc", "/usr"} & bound(config={"texts": ["/", "/etc/hosts", "/usr/share/x", "long " * 999]})
+    assert "/var/log" in bound(input=[tmp_path])
+    assert "/var/log" in bound(command=['--options={"flow": {"weights": "/var/log/raft.pth"}}'])
+    assert not {"/", "/etc", "/usr"} & bound(command=["/", "/etc/hosts", "/usr/share/x", "long " * 999])
     monkeypatch.setenv("EVERYPOINT_ASSETS", "/var/log/assets")
     assert "/var/log" in bound()

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import tracemalloc
 from pathlib import Path
-from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -60,5 +59,5 @@ def test_many_labels_are_read_within_the_memory_that_is_requested():
     tracemalloc.stop()
     assert labels.count == 256
     assert peak < 2 * entry.annotations.stat().st_size
-    requested = Needs(plan_of()).cost("queries", SimpleNamespace(video="dance")).megabytes
+    requested = Needs(plan := plan_of()).cost(plan.step("dance", "queries")).megabytes
     assert peak / 1e6 < reader.megabytes(entry.annotations) < requested

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from pathlib import Path
-from types import SimpleNamespace
 
 import cv2
 import numpy as np
@@ -14,12 +13,14 @@ from everypoint.config.cost import Size
 from everypoint.config.presets import load_preset
 from everypoint.errors import ConfigError
 from everypoint.pipeline.jobs import costs
-from everypoint.pipeline.plan.advice import advice, unproven
+from everypoint.pipeline.plan import advice as advising
+from everypoint.pipeline.plan.advice import unproven
 from everypoint.pipeline.plan.make import make_plan
-from everypoint.pipeline.plan.resources.estimate import estimate, jobs_of, total
+from everypoint.pipeline.plan.resources.estimate import estimate, jobs_of, total, with_inputs
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.videos import Videos
 from everypoint.pipeline.plan.weights import weights_of
+from tests.unit.pipeline.plan.made import written
 
 
 @pytest.fixture(autouse=True)
@@ -39,8 +40,21 @@ def needs_of(*methods, device="cpu", **overrides):
     return Needs(make_plan(keys, "c.yaml"))
 
 
+def advice(needs):
+    return advising.advice(needs, coming=lambda _: True)
+
+
+def stores_frames(needs, video):
+    wanted = [step for steps in needs.plan.video(video).wanted.values() for step in steps]
+    return any(step.stage.name == "frames" for step in with_inputs(needs, wanted))
+
+
 def stages(needs, video="a"):
     return sorted(job.stage for job in jobs_of(needs, video) if job.stage not in ("frames", "queries", "tracks"))
+
+
+def long_tracks_of(needs):
+    return {name for stage, name in needs.plan.video("a").steps if stage == "long_tracks"}
 
 
 def test_the_fast_presets_share_their_long_tracks():
@@ -51,7 +65,7 @@ def test_the_fast_presets_share_their_long_tracks():
         "resnet18",
     }
     other = needs_of("motion-model", "cadex-fast", **{"cadex-fast": {"long_tracks": {"losses": {"depth": 1}}}})
-    assert other.plan.jobs["long_tracks"].keys() == needs.plan.jobs["long_tracks"].keys()
+    assert long_tracks_of(other) == long_tracks_of(needs)
 
 
 def test_a_published_preset_takes_long_tracks_in_place_of_its_matches():
@@ -79,14 +93,14 @@ def test_a_long_video_has_one_job_per_window_and_no_stored_frames(lengths):
     needs = needs_of("motion-model")
     assert stages(needs, "a") == ["long_tracks", "optimize"]
     assert stages(needs, "b") == ["optimize"] + 8 * ["window"]
-    assert [needs.plan.stores_frames(video) for video in "ab"] == [True, False]
+    assert [stores_frames(needs, video) for video in "ab"] == [True, False]
     assert weights_of(needs.plan, [("window", "motion-model")]) == ["dinov2-vits14", "resnet18"]
 
 
 def test_frames_are_stored_only_for_the_methods_of_that_video(lengths):
     lengths |= {"a": 601, "b": 601}
     plan = make_plan({"methods": ["quick", "alltracker"], "per_video": {"b": {"methods": ["quick"]}}}, "c.yaml")
-    assert [plan.stores_frames(video) for video in "ab"] == [True, False]
+    assert [stores_frames(Needs(plan), video) for video in "ab"] == [True, False]
 
 
 def test_the_cost_of_a_published_preset_grows_linearly(lengths):
@@ -101,15 +115,17 @@ def test_the_cost_of_a_published_preset_grows_linearly(lengths):
 def test_a_window_job_requests_the_time_of_all_its_shots(lengths):
     lengths |= {"a": 400, "b": 400}
     needs = needs_of("omnimotion", device="cuda")
-    jobs = [needs.plan.videos.path("a", "window", "omnimotion", f"{n}of2") for n in (1, 2)]
-    one = needs.minutes("window", jobs[0])
-    assert one == needs.minutes("window", jobs[1])
+    jobs = needs.plan.step("a", "window").jobs()
+    one = needs.minutes(jobs[0])
+    assert one == needs.minutes(jobs[1])
     meta = {"frames": 400, "cuts": list(range(28, 197, 28))}  # seven shots, and one of 204 frames
-    atomic.write_json("results/a/frames/video.json", meta)  # the same plan, after the job that finds the cuts
+    atomic.write_json(
+        written(needs.plan, "a", "frames", "video.json"), meta
+    )  # the same plan, after the job that finds the cuts
     fit = costs.optimize(needs.plan.videos.size("a")._replace(frames=28), load_preset("omnimotion")).seconds
-    assert 7 * fit < needs.cost("window", jobs[0]).seconds < 8 * fit
-    assert needs.minutes("window", jobs[0]) > 4 * one
-    assert needs.minutes("window", jobs[1]) == one
+    assert 7 * fit < needs.cost(jobs[0]).seconds < 8 * fit
+    assert needs.minutes(jobs[0]) > 4 * one
+    assert needs.minutes(jobs[1]) == one
     assert total(jobs_of(needs, "a")).gpu_seconds > 2 * total(jobs_of(needs, "b")).gpu_seconds
 
 
@@ -133,12 +149,12 @@ def test_jobs_are_sized_by_the_points_that_they_track(lengths):
 
     def seconds():
         needs = needs_of("quick")
-        return needs.seconds("tracks", needs.plan.videos.path("a", "tracks", "quick"))
+        return needs.seconds(needs.plan.step("a", "tracks"))
 
     grid = seconds()
     Path("videos/a.queries.csv").write_text("t,x,y\n" + 20_000 * "0,1,1\n")
     assert seconds() > 3 * grid
-    atomic.save_npz("results/a/queries/queries.npz", queries=np.zeros((5, 3)))
+    atomic.save_npz(written(needs_of("quick").plan, "a", "queries", "queries.npz"), queries=np.zeros((5, 3)))
     assert seconds() < grid
 
 
@@ -151,8 +167,7 @@ def test_hours_without_a_gpu_are_announced():
 
 def test_only_the_models_whose_depth_was_corrected_have_a_later_version():
     def version(name, **changes):
-        wildcards = SimpleNamespace(video="a", preset=name)
-        return needs_of(name, **{name: changes}).plan.step("optimize", wildcards).version()
+        return needs_of(name, **{name: changes}).plan.step("a", "optimize").version()
 
     unchanged = version("omnimotion-depth")
     assert version("cadex") == version("cadex-nomatch") == unchanged + 1

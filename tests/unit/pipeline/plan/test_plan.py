@@ -5,7 +5,6 @@ from __future__ import annotations
 import subprocess
 import sys
 from pathlib import Path
-from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -13,12 +12,8 @@ import pytest
 from everypoint.base.artifacts import atomic
 from everypoint.errors import ConfigError, InputError
 from everypoint.pipeline.plan.make import make_plan
-from everypoint.pipeline.plan.plan import STAGES
-from everypoint.pipeline.stages.framework.declaration import stage_module
-
-
-def of(video: str, preset: str = "chain", key: str = "") -> SimpleNamespace:
-    return SimpleNamespace(video=video, preset=preset, key=key)
+from everypoint.pipeline.stages.framework.declaration import all_stages
+from tests.unit.pipeline.plan.made import written
 
 
 @pytest.fixture
@@ -39,50 +34,37 @@ def plan_of(**keys):
     return make_plan(keys, "c.yaml")
 
 
-def key_of(plan, stage, wildcards):
-    return plan.keys.of(plan.step(stage, wildcards)).digest
+def key_of(plan, stage, video):
+    return plan.places.key(plan.step(video, stage)).digest
 
 
-def besides_frames(plan, stage, wildcards):
-    return {name: path for name, path in plan.inputs_of(stage, wildcards).items() if name not in ("frames", "meta")}
+def read_by(plan, stage, name=None, video="a"):
+    """By argument, the stages whose results a step reads, besides the frames."""
+    inputs = plan.step(video, stage, name).inputs().items()
+    return {of: [one.step.stage.name for one in given] for of, given in inputs if of not in ("frames", "meta")}
 
 
 def test_chain_reads_flows_only(videos):
     plan = plan_of(methods=["chain"], overrides={"chain": {"flow": {"kind": "raft"}}})
-    (key,) = plan.methods["flow"]
-    assert plan.inputs_of("tracks", of("a")) == {
-        "frames": "results/a/frames/frames.npy",
-        "meta": "results/a/frames/video.json",
-        "queries": "results/a/queries/queries.npz",
-        "flow": [f"results/a/flow/{key}/1of1"],
-    }
+    assert read_by(plan, "tracks") == {"queries": ["queries"], "flow": ["flow"]}
 
 
 @pytest.mark.slow_repeats
 @pytest.mark.parametrize("method", ["chain", "quick"])
 def test_cheap_flows_are_computed_by_the_job_that_tracks(videos, method):
     plan = plan_of(methods=[method, "omnimotion"], overrides={"omnimotion": {"flow": {"kind": "dis"}}})
-    assert "flow" not in plan.inputs_of("tracks", of("a", method))
-    assert plan.arguments("tracks", of("a", method))["options"]["flow"]["kind"] == "dis"
-    (key,) = plan.methods["flow"]  # the matches of the model are made from files
-    assert plan.inputs_of("matches", of("a", key=next(iter(plan.jobs["matches"]))))["flow"] == [
-        f"results/a/flow/{key}/1of1"
-    ]
+    assert "flow" not in read_by(plan, "tracks", method)
+    assert "flow" in read_by(plan, "matches")  # the matches of the model are made from files
 
 
-def test_an_optimiser_reads_all(videos):
+def test_an_optimiser_reads_all_from_paths_with_keys(videos):
     plan = plan_of(methods=["omnimotion"], results="./out/")
-    inputs, (key,), (features,) = (
-        plan.inputs_of("tracks", of("a", "omnimotion")),
-        plan.jobs["matches"],
-        plan.methods["features"],
-    )
-    assert inputs["model"] == "out/a/optimize/omnimotion/model.pt"
-    assert plan.inputs_of("optimize", of("a", "omnimotion"))["matches"] == f"out/a/matches/{key}/matches.npz"
-    assert besides_frames(plan, "matches", of("a", key=key)) == {
-        "flow": [f"out/a/flow/{next(iter(plan.methods['flow']))}/1of1"],
-        "features": f"out/a/features/{features}/features.npy",
-    }
+    assert read_by(plan, "tracks")["model"] == ["optimize"]
+    assert read_by(plan, "optimize") == {"matches": ["matches"]}
+    assert read_by(plan, "matches") == {"flow": ["flow"], "features": ["features"]}
+    model, flow = plan.step("a", "optimize"), plan.step("a", "flow")
+    assert plan.places.folder(model) == f"out/a/optimize/omnimotion/.{key_of(plan, 'optimize', 'a')}"
+    assert plan.places.folder(flow.jobs()[0]) == f"out/a/flow/{flow.name}-{key_of(plan, 'flow', 'a')}/1of1"
 
 
 ALL_SOURCES = {"flow": None, "refine": False, "depth": {"kind": "constant"}, "sparse": {"mutual": {}, "tracks": {}}}
@@ -90,36 +72,28 @@ ALL_SOURCES = {"flow": None, "refine": False, "depth": {"kind": "constant"}, "sp
 
 def test_matches_without_flows_come_from_their_sources(videos):
     plan = plan_of(methods=["omnimotion"], overrides={"omnimotion": ALL_SOURCES})
-    (key,), (mutual, tracks) = plan.jobs["matches"], plan.jobs["sparse"]
-    (features,), (depth,) = plan.methods["features"], plan.methods["depth"]
-    assert key.startswith("mutual-")
-    assert besides_frames(plan, "matches", of("a", key=key)) == {
-        "sparse": [f"results/a/sparse/{source}/matches.npz" for source in (mutual, tracks)]
-    }
-    assert besides_frames(plan, "sparse", of("a", key=mutual)) == {
-        "features": f"results/a/features/{features}/features.npy",
-        "depth": f"results/a/depth/{depth}/depth.npy",
-    }
-    assert besides_frames(plan, "sparse", of("a", key=tracks)) == {}  # the user's file counts by its content
-    before = key_of(plan, "sparse", of("a", key=tracks))
+    mutual, tracks = plan.step("a", "matches").sources()[1:]
+    assert plan.step("a", "matches").name.startswith("mutual-")
+    assert read_by(plan, "matches") == {"sparse": ["sparse", "sparse"]}
+    assert read_by(plan, "sparse", mutual.name) == {"features": ["features"], "depth": ["depth"]}
+    assert read_by(plan, "sparse", tracks.name) == {}  # the user's file counts by its content
+    before = key_of(plan, "matches", "a")
     (videos / "a.tracks.npz").write_text("new")
     plan = plan_of(methods=["omnimotion"], overrides={"omnimotion": ALL_SOURCES})
-    assert key_of(plan, "sparse", of("a", key=tracks)) != before
-    assert set(plan.inputs_of("tracks", of("a", "omnimotion"))) == {"frames", "meta", "model", "queries"}
+    assert key_of(plan, "matches", "a") != before
+    assert set(read_by(plan, "tracks")) == {"model", "queries"}
 
 
 def test_appearance_of_sparse_rows_needs_features(videos):
     sparse = {"flow": None, "refine": False, "sparse": {"xfeat": {}, "appearance_threshold": 0.2}}
     plan = plan_of(methods=["omnimotion"], overrides={"omnimotion": sparse})
-    (key,) = plan.jobs["matches"]
-    assert set(besides_frames(plan, "matches", of("a", key=key))) == {"features", "sparse"}
+    assert set(read_by(plan, "matches")) == {"features", "sparse"}
 
 
 def test_tracks_made_elsewhere_lie_beside_the_video(videos):
     def path(video: str, **tracks) -> str:
         plan = plan_of(methods=["omnimotion"], overrides={"omnimotion": {"sparse": {"tracks": tracks}}})
-        (key,) = plan.jobs["sparse"]
-        return str(plan.arguments("sparse", of(video, key=key))["file"])
+        return str(plan.step(video, "sparse").arguments["file"])
 
     assert path("a") == "videos/a.tracks.npz"
     assert path("c") == "videos/c.tracks.npz"
@@ -129,8 +103,7 @@ def test_tracks_made_elsewhere_lie_beside_the_video(videos):
 def test_depth_files_are_known_by_names_and_sizes(videos):
     def folder(video: str, **options):
         plan = plan_of(methods=["omnimotion-depth"], overrides={"all": {"depth": {"kind": "file", **options}}})
-        (key,) = plan.methods["depth"]
-        return str(plan.arguments("depth", of(video, key=key))["folder"]), key_of(plan, "depth", of(video, key=key))
+        return str(next(iter(plan.step(video, "depth").files()), None)), key_of(plan, "depth", video)
 
     (videos / "d" / "color").mkdir(parents=True)
     (videos / "d" / "color" / "0.jpg").touch()
@@ -160,26 +133,21 @@ def test_options_of_one_video_and_of_one_shot(videos):
         frames={"stride": 2, "on_cut": "split"},
         per_video={"a": {"frames": {"start": 3}}, "a-shot02": {"queries": {"grid": 5}}},
     )
-    assert plan.arguments("frames", of("a"))["options"]["start"] == 3
-    assert plan.arguments("frames", of("a-shot02"))["options"]["stride"] == 2
-    assert plan.arguments("frames", of("b"))["options"]["start"] == 0
-    assert [plan.arguments("queries", of(name))["options"]["grid"] for name in ("a", "a-shot01", "a-shot02")] == [
-        32,
-        32,
-        5,
-    ]
+    assert plan.step("a", "frames").options.start == 3
+    assert plan.step("a-shot02", "frames").options.stride == 2
+    assert plan.step("b", "frames").options.start == 0
+    assert [plan.step(name, "queries").options.grid for name in ("a", "a-shot01", "a-shot02")] == [32, 32, 5]
 
 
 def test_shots(videos):
     plan = plan_of(methods=["chain"], frames={"on_cut": "split"})
     assert plan.videos.parts("a") == ["a"]
-    atomic.write_json("results/a/shots/shots.json", {"shots": [[0, 4], [4, 9]]})
+    atomic.write_json(written(plan, "a", "shots", "shots.json"), {"shots": [[0, 4], [4, 9]]})
     assert plan.videos.parts("a") == ["a-shot01", "a-shot02"]
-    assert plan.inputs_of("frames", of("a-shot02")) == {"shots": "results/a/shots/shots.json"}
-    assert plan.inputs_of("frames", of("a")) == {}
-    assert plan.arguments("frames", of("a-shot02"))["shot"] == 2
-    assert plan.arguments("frames", of("a"))["shot"] == 0
-    assert plan.arguments("frames", of("a-shot02"))["entry"].name == "a-shot02"
+    shot, whole = plan.step("a-shot02", "frames"), plan.step("a", "frames")
+    assert [step.identity for step in shot.sources()] == [("a", "shots", "", "")]
+    assert (shot.arguments["shot"], shot.entry.name) == (2, "a-shot02")
+    assert whole.arguments.keys() == {"entry", "options"}
     with pytest.raises(InputError, match="there is no video 'd'; known are a, b, c"):
         plan.videos.parent("d")
 
@@ -200,7 +168,7 @@ def test_options_that_would_move_the_ends_of_a_shot_are_refused(videos):
 
 def test_sources_are_known_by_content(videos):
     def source(name: str, folder: str | Path = "videos"):
-        return key_of(plan_of(methods=["chain"], videos=str(folder)), "frames", of(name))
+        return key_of(plan_of(methods=["chain"], videos=str(folder)), "frames", name)
 
     before = source("a"), source("c")
     (videos / "c" / "0.png").touch()
@@ -218,7 +186,7 @@ def test_sources_are_known_by_content(videos):
 def test_files_beside_a_video_count_for_its_queries_alone(videos):
     def both(**queries):
         plan = plan_of(methods=["chain"], queries=queries)
-        return key_of(plan, "frames", of("a")), key_of(plan, "queries", of("a"))
+        return key_of(plan, "frames", "a"), key_of(plan, "queries", "a")
 
     (videos / "a.mask.png").write_bytes(b"1")
     content, beside = both()
@@ -233,7 +201,7 @@ def test_files_beside_a_video_count_for_its_queries_alone(videos):
 def test_a_table_of_deeplabcut_depends_on_the_crop_and_skeleton_of_its_project(videos):
     def digest(config):
         (videos.parent / "config.yaml").write_text(config)
-        return key_of(plan_of(methods=["chain"]), "queries", of("a"))
+        return key_of(plan_of(methods=["chain"]), "queries", "a")
 
     crops = "cropping: true\nx1: 1\nx2: 9\ny1: 0\ny2: 9", "video_sets: {a.mp4: {crop: '2, 9, 0, 9'}}"
     configs = ("iteration: 0", *crops, "skeleton: [[nose, tail]]")
@@ -265,12 +233,8 @@ def test_beside_a_data_set_the_default_folder_may_be_absent(tmp_path, monkeypatc
     ]  # a data set that is a folder of images
 
 
-def test_runtime_names_the_assets_folder(videos):
-    assert plan_of(assets="weights").runtime()["assets"] == "weights"
-
-
 def test_every_stage_has_a_version():
-    assert all(stage_module(name).VERSION > 0 for name in STAGES)
+    assert all(stage.version > 0 for stage in all_stages().values())
 
 
 @pytest.mark.slow
@@ -285,7 +249,7 @@ def test_planning_imports_nothing_heavy():
 
 def test_a_video_can_have_fewer_methods(videos):
     plan = plan_of(methods=["chain", "draft"], per_video={"a": {"methods": ["draft"]}})
-    assert [{of.key for of in plan.made(video) if of.stage == "tracks"} for video in "ab"] == [
+    assert [{of.name for of in plan.made(video) if of.stage == "tracks"} for video in "ab"] == [
         {"draft"},
         {"chain", "draft"},
     ]

@@ -5,10 +5,10 @@ from __future__ import annotations
 import inspect
 import itertools
 import subprocess
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
-from snakemake.iocontainers import Wildcards
 from snakemake.resources import GroupResources
 from snakemake.resources import Resources as Limits
 from snakemake_executor_plugin_slurm.partitions import get_best_partition
@@ -22,9 +22,8 @@ from everypoint.pipeline.plan.cluster.partitions import Partitions
 from everypoint.pipeline.plan.cluster.plugin import patch_slurm_plugin
 from everypoint.pipeline.plan.cluster.requests import NEEDED_GPUS, fitted, fitted_group
 from everypoint.pipeline.plan.make import make_plan
-from everypoint.pipeline.plan.preset_jobs import jobs_of
 from everypoint.pipeline.plan.resources.needs import Needs
-from everypoint.pipeline.stages.framework.registry import all_stages
+from everypoint.pipeline.stages.framework.declaration import all_stages
 from tests.fakes.datasets import tapvid_davis
 
 SINFO = "cpu* 2-00:00:00\ngpu 1-00:00:00\ndebug 30:00\nendless infinite\n"  # as `sinfo -h -o "%P %l"` prints it
@@ -71,20 +70,16 @@ def dataset(tmp_path_factory):
     return tapvid_davis(tmp_path_factory.mktemp("davis"))
 
 
+BESIDE_A_VIDEO = ("objects", "appearance", "propagate")
+
+
 def submitted_jobs(plan, preset: str, video: str = "cows"):
-    """The rule and the wildcards of a preset's job of each declared stage, for the longest video of TAP-Vid-DAVIS."""
-    jobs = list(jobs_of(preset, plan.presets[preset]))
-    has_model = any(job.stage == "optimize" for job in jobs)
-    for name, stage in all_stages().items():
-        needs_model = stage.whole == "optimize" or name == "pseudo_depth"
-        if (needs_model and not has_model) or (name == "window" and not plan.window_jobs(video, preset)):
-            continue
-        if name == "appearance" and not plan.presets[preset].learner:
-            continue
-        keys = [{"key": job.key} for job in jobs if job.stage == stage.whole]
-        shard = {"shard": "1of2"} if name in ("flow", "window") else {}
-        for own in {"video": [{}], "preset": [{"preset": preset}], "key": keys}[stage.per]:
-            yield name, Wildcards(fromdict={"video": video} | own | shard)
+    """A preset's job of each stage, for the longest video of TAP-Vid-DAVIS as if it had all files beside it."""
+    planned = plan.video(video)
+    steps = [step for last in planned.wanted[preset] for step in last.with_inputs()]
+    steps += [planned.chain.networks(step) for step in steps if step.stage.name == "long_tracks"]
+    others = [replace(step, video=planned) for step in plan.examples[preset] if step.stage.name in BESIDE_A_VIDEO]
+    return {(step.stage.name, step.name): step.jobs()[0] for step in (*steps, *others)}.values()
 
 
 @pytest.mark.slow
@@ -97,13 +92,15 @@ def test_every_request_holds(device, dataset, partitions, tmp_path):
         Needs(make_plan(keys | {"device": device}, "c.yaml")),
         SimpleNamespace(debug=str, info=str, warning=str),
     )
-    jobs = [(preset, *job) for preset in needs.plan.presets for job in submitted_jobs(needs.plan, preset)]
-    assert {rule for _, rule, _ in jobs} == set(all_stages())
+    jobs = [
+        (preset, job.stage.name, job) for preset in needs.plan.presets for job in submitted_jobs(needs.plan, preset)
+    ]
+    assert {rule for _, rule, _ in jobs} == set(all_stages()) - {"shots", "scan", "export", "measure"}
     with_gpu = set()
-    for (preset, rule, wildcards), attempt in itertools.product(jobs, (1, 3)):
-        functions, uses_gpu = needs.of(rule), needs.on_gpu(rule, wildcards)
-        own = {name: functions[name](wildcards) for name in functions.keys() & {"gpu", NEEDED_GPUS}}
-        own |= {name: functions[name](wildcards, attempt) for name in ("mem_mb", "runtime")}
+    for (preset, rule, step), attempt in itertools.product(jobs, (1, 3)):
+        functions, uses_gpu = needs.resources(), needs.on_gpu(step)
+        own = {name: functions[name](step) for name in functions.keys() & {"gpu", NEEDED_GPUS}}
+        own |= {name: functions[name](step, attempt) for name in ("mem_mb", "runtime")}
         with_gpu |= {(preset, rule)} if uses_gpu else set()
         for site, (profile, argument) in SITES.items():
             request, case = fitted(own | profile, partitions), (preset, rule, attempt, site)
@@ -112,7 +109,7 @@ def test_every_request_holds(device, dataset, partitions, tmp_path):
             partition = get_best_partition(partitions.listed, as_job(request), quiet)
             assert partition == partitions.chosen(request) == ("gpu" if uses_gpu else "cpu"), case
             assert request["runtime"] == min(own["runtime"], LIMITS[partition]), case
-            assert request["mem_mb"] > needs.cost(rule, wildcards).megabytes + SNAKEMAKES_MB + CUDA_MB * uses_gpu, case
+            assert request["mem_mb"] > needs.cost(step).megabytes + SNAKEMAKES_MB + CUDA_MB * uses_gpu, case
             assert device_of_job(device, request, submitted=False) == (device if uses_gpu else "cpu"), case
             if per_core := profile.get("mem_mb_per_cpu"):
                 assert 0 <= request["cpus_per_task"] * per_core - own["mem_mb"] < per_core, case

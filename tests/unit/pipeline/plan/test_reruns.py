@@ -24,8 +24,8 @@ def _videos(tmp_path, monkeypatch):
 
 def keys_of(plan: Plan) -> set[tuple[str, str]]:
     """The stage and the key of every result of the video."""
-    steps = (step for wanted in plan.steps("a") for step in wanted.with_inputs())
-    return {(step.stage.name, plan.keys.of(step).digest) for step in steps}
+    steps = (step for wanted in plan.video("a").wanted.values() for last in wanted for step in last.with_inputs())
+    return {(step.stage.name, plan.places.key(step).digest) for step in steps}
 
 
 def reruns(preset: str, changes: Mapping[str, Any], start: Mapping[str, Any] | None = None) -> set[str]:
@@ -86,9 +86,9 @@ MODEL_KEYS = {
 
 def test_no_model_has_a_new_key():
     plan = make_plan({"methods": [name for name in preset_names() if load_preset(name).fits_model]}, "c")
-    steps = [plan.step("optimize", plan.videos.path("a", "optimize", name)) for name in plan.presets]
+    steps = [plan.step("a", "optimize", name) for name in plan.presets]
     keys = Keys(frames=Key("any"), reads_clips=False)
-    assert {step.key: keys.of(step).digest[:8] for step in steps} == MODEL_KEYS
+    assert {step.name: keys.of(step).digest[:8] for step in steps} == MODEL_KEYS
 
 
 def test_an_option_at_its_default_changes_no_key():
@@ -106,16 +106,13 @@ def test_the_pairs_of_omnimotion_raft_grow_linearly():
 
 def test_presets_with_equal_options_share_what_they_read():
     plan = make_plan({"methods": ["omnimotion", "omnimotion-lite", "cadex", "cadex-nomatch"]}, "c")
-    assert (len(plan.methods["flow"]), len(plan.methods["features"]), len(plan.jobs["matches"])) == (2, 2, 3)
+    stages = [stage for stage, _ in plan.video("a").steps]
+    assert list(map(stages.count, ("flow", "features", "matches"))) == [2, 2, 3]
 
 
 def test_shared_flows_are_computed_in_the_largest_batches():
     overrides = {"all": {"flow": {"kind": "raft"}}, "chain": {"flow": {"batch": 8, "gaps": list(POWERS)}}}
     for methods in (["chain", "quick"], ["quick", "chain"]):
         plan = make_plan({"methods": methods, "overrides": overrides}, "c")
-        (key,) = {
-            path.split("/")[3]
-            for name in methods
-            for path in plan.inputs_of("tracks", plan.videos.path("a", "tracks", name))["flow"]
-        }
-        assert plan.runtime()["options"]["flow"][key]["batch"] == 8
+        (flow,) = (step for step in plan.video("a").steps.values() if step.stage.name == "flow")
+        assert flow.options.batch == 8

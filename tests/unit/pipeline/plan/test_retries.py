@@ -13,26 +13,25 @@ from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.runs import notes
 from everypoint.base.artifacts.runs.result import record_path
 from everypoint.errors import InputError, ResourceError, TrainingError
-from everypoint.pipeline.jobs import job
 from everypoint.pipeline.jobs.device import UNUSABLE
 from everypoint.pipeline.plan.cluster.retries import RetryPolicy
 from everypoint.pipeline.plan.rule_names import register_rules
 from tests.unit.pipeline.jobs import test_job
 
-snakemake = test_job.snakemake
+fields = test_job.fields
 KILLED_CHILD = TrainingError("the training failed")
 KILLED_CHILD.__cause__ = subprocess.CalledProcessError(-9, "torchrun")
 
 
-def fail(snakemake, error: Exception) -> None:
+def fail(fields, error: Exception) -> None:
     with pytest.raises(SystemExit):
-        job.run(snakemake, Mock(side_effect=error))
+        test_job.run(fields, Mock(side_effect=error))
 
 
-def is_retried(snakemake, attempt: int = 1, message: str = "", session=None, **details) -> bool:
+def is_retried(fields, attempt: int = 1, message: str = "", session=None, **details) -> bool:
     """Hand the failed job to a scheduler that allows two retries."""
     register_rules(["frames"], lambda name: name)
-    failed = Mock(log=snakemake.log, attempt=attempt, restart_times=2, is_group=lambda: False)
+    failed = Mock(log=[fields.log], attempt=attempt, restart_times=2, is_group=lambda: False)
     failed.rule.name = "frames"
     RetryPolicy(scheduler := Mock(_executor=Mock(session=session)))
     scheduler._executor.report_job_error(SimpleNamespace(job=failed), msg=message, **details)
@@ -53,22 +52,22 @@ def is_retried(snakemake, attempt: int = 1, message: str = "", session=None, **d
         (OSError("stale file handle"), True),
     ],
 )
-def test_a_job_is_retried_if_that_may_help(snakemake, error, retried):
-    fail(snakemake, error)
-    assert is_retried(snakemake) == retried
+def test_a_job_is_retried_if_that_may_help(fields, error, retried):
+    fail(fields, error)
+    assert is_retried(fields) == retried
 
 
-def test_a_final_failure_does_not_outlive_its_run(snakemake):
-    fail(snakemake, InputError("clip.mp4 is damaged"))
-    assert not is_retried(snakemake)
-    assert is_retried(snakemake, message="SLURM sbatch failed.")
+def test_a_final_failure_does_not_outlive_its_run(fields):
+    fail(fields, InputError("clip.mp4 is damaged"))
+    assert not is_retried(fields)
+    assert is_retried(fields, message="SLURM sbatch failed.")
 
 
-def test_every_try_keeps_its_log(snakemake):
-    folder = Path(snakemake.log[0]).parent
+def test_every_try_keeps_its_log(fields):
+    folder = Path(fields.log).parent
     for attempt, text in [(1, "old"), (2, "old"), (1, "first")]:
-        fail(snakemake, OSError(text))
-        is_retried(snakemake, attempt)
+        fail(fields, OSError(text))
+        is_retried(fields, attempt)
     assert [path.name for path in folder.glob("*.try*")] == ["frames.try1.log"]
     assert "first" in (folder / "frames.try1.log").read_text()
 
@@ -81,10 +80,10 @@ def test_every_try_keeps_its_log(snakemake):
         ("SLURM-job '7' failed, SLURM status is: 'FAILED'. ", "its own cause"),
     ],
 )
-def test_after_the_last_try_the_record_has_the_best_known_cause(snakemake, message, cause):
-    fail(snakemake, OSError("its own cause"))
-    assert not is_retried(snakemake, 3, message)
-    assert cause in atomic.read_json(record_path(snakemake.log[0]))["sentence"]
+def test_after_the_last_try_the_record_has_the_best_known_cause(fields, message, cause):
+    fail(fields, OSError("its own cause"))
+    assert not is_retried(fields, 3, message)
+    assert cause in atomic.read_json(record_path(fields.log))["sentence"]
 
 
 @pytest.mark.parametrize(
@@ -100,10 +99,10 @@ def test_after_the_last_try_the_record_has_the_best_known_cause(snakemake, messa
         ("", "wrote no log; the nodes must be able to write to"),
     ],
 )
-def test_a_job_that_never_reaches_its_stage_is_explained_by_the_log_of_slurm(snakemake, tmp_path, output, cause):
+def test_a_job_that_never_reaches_its_stage_is_explained_by_the_log_of_slurm(fields, tmp_path, output, cause):
     (log := tmp_path / "7.log").write_text(output)
-    is_retried(snakemake, 3, "SLURM-job '7' failed, SLURM status is: 'FAILED'.", aux_logs=[str(log)])
-    assert cause in atomic.read_json(record_path(snakemake.log[0]))["sentence"]
+    is_retried(fields, 3, "SLURM-job '7' failed, SLURM status is: 'FAILED'.", aux_logs=[str(log)])
+    assert cause in atomic.read_json(record_path(fields.log))["sentence"]
 
 
 @pytest.mark.parametrize(
@@ -115,12 +114,12 @@ def test_a_job_that_never_reaches_its_stage_is_explained_by_the_log_of_slurm(sna
         (InputError("clip.mp4 is damaged"), False),
     ],
 )
-def test_a_job_with_a_faulty_gpu_is_retried_and_its_node_named(snakemake, monkeypatch, error, is_bad_node):
+def test_a_job_with_a_faulty_gpu_is_retried_and_its_node_named(fields, monkeypatch, error, is_bad_node):
     monkeypatch.setenv("SLURM_JOB_ID", "7")
     monkeypatch.setenv("SLURMD_NODENAME", "gpu-17")
-    fail(snakemake, error)
+    fail(fields, error)
     state = SimpleNamespace(refusals={}, bad_gpu_nodes=set())
     with notes.warnings() as warnings:
-        assert is_retried(snakemake, session=SimpleNamespace(state=state)) == is_bad_node
+        assert is_retried(fields, session=SimpleNamespace(state=state)) == is_bad_node
     assert list(state.bad_gpu_nodes) == ["gpu-17"] * is_bad_node
     assert ["avoid the node gpu-17" in warning for warning in warnings] == [True] * is_bad_node

@@ -8,7 +8,7 @@ from everypoint.config.load import parse_config
 from everypoint.pipeline.dataset.layout import Layout
 from everypoint.pipeline.plan.shards.orders import Order
 from everypoint.pipeline.plan.shards.planner import plan_shards
-from everypoint.pipeline.plan.shards.workflow import NO_REQUEST
+from everypoint.pipeline.plan.shards.workflow import NO_DEMAND
 from everypoint.pipeline.shards.job import track_shard
 from everypoint.pipeline.shards.store import ShardStore
 from everypoint.pipeline.shards.tracking import ClipRunner
@@ -36,7 +36,7 @@ def run_shards(keys, tracked=None):
         plan.save()
     for (preset, shard), pending in plan.pending.items():
         with tempfile.TemporaryDirectory() as scratch:
-            Order(preset, shard, keys, plan.policies[preset], NO_REQUEST, pending.tasks).save(Path(scratch, "order"))
+            Order(preset, shard, keys, plan.policies[preset], NO_DEMAND, pending.tasks).save(Path(scratch, "order"))
             store = ShardStore(Layout(plan.results, preset), shard)
             track_shard(Order.load(Path(scratch, "order")), store, Worker(keys, preset, Path(scratch), tracked))
     return tracked

@@ -22,7 +22,7 @@ from everypoint.pipeline.dataset.sources import entry_of
 from everypoint.pipeline.plan.shards.orders import Order
 from everypoint.pipeline.plan.shards.planner import plan_shards
 from everypoint.pipeline.plan.shards.progress import ClipCounter, WatchedJob, progress_line
-from everypoint.pipeline.plan.shards.workflow import NO_REQUEST
+from everypoint.pipeline.plan.shards.workflow import NO_DEMAND
 from everypoint.pipeline.shards import store, supervisor
 from everypoint.pipeline.shards.job import track_shard
 from everypoint.pipeline.shards.report import write_report
@@ -76,7 +76,7 @@ def run(mock=None, **keys):
     plan, mock = plan_of(**keys), mock or MockSupervisor()
     plan.save()
     for (preset, shard), pending in plan.pending.items():
-        Order(preset, shard, KEYS, plan.policies[preset], NO_REQUEST, pending.tasks).save(Path("order.json"))
+        Order(preset, shard, KEYS, plan.policies[preset], NO_DEMAND, pending.tasks).save(Path("order.json"))
         track_shard(Order.load(Path("order.json")), store.ShardStore(Layout(plan.results, preset), shard), mock)
     assert not plan_of(**keys | {"shards": KEYS["shards"], "forced": ()}).pending
     return mock.tracked
@@ -345,7 +345,7 @@ def test_a_crash_of_the_decoder_is_a_row_and_a_killed_worker_is_tried_again(monk
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     add_mp4(Path("videos"), "good", frames_of("two_planes", 3))
     write(SIGSEGV="", SIGKILL="")
-    real = supervisor.Supervisor(Order("draft", 0, KEYS, None, NO_REQUEST, []), "cpu", 1)
+    real = supervisor.Supervisor(Order("draft", 0, KEYS, None, NO_DEMAND, []), "cpu", 1)
     with contextlib.closing(real), pytest.raises(ResourceError, match="SIGKILL could not be finished"):
         run(real)
     dataset = everypoint.open_dataset("results")

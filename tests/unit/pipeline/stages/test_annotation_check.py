@@ -10,6 +10,7 @@ from everypoint.errors import InputError
 from everypoint.evaluate.files import load_ground_truth
 from everypoint.pipeline.stages import frames as frames_stage
 from everypoint.pipeline.stages import queries as stage
+from tests.stages import call
 from tests.unit.motion.inputs.sources.test_track_reading import SIZE, T, exact, video
 
 
@@ -19,8 +20,11 @@ def folder(tmp_path_factory):
     (folder / "clip").mkdir()
     for t, frame in enumerate(video()[0]):
         cv2.imwrite(str(folder / "clip" / f"{t}.png"), frame)
-    frames_stage.run(
-        entry=Entry("clip", "images", folder / "clip"), options={}, output=str(folder / "frames/video.json")
+    call(
+        frames_stage,
+        entry=Entry("clip", "images", folder / "clip"),
+        options={},
+        output=str(folder / "frames/video.json"),
     )
     return folder
 
@@ -34,7 +38,7 @@ def run(folder, points):
     np.savez(folder / "clip.annotations.npz", points=points, occluded=np.zeros(points.shape[:2], bool))
     entry = Entry("clip", "images", folder / "clip", annotations=folder / "clip.annotations.npz")
     frames, output = folder / "frames" / "video.json", folder / "queries" / "queries.npz"
-    stage.run(entry=entry, options={}, evaluate={}, frames=str(frames), output=str(output))
+    call(stage, entry=entry, options={}, evaluate={}, frames=str(frames), output=str(output))
     return atomic.load_npz(output.with_name("annotations.npz"))["points"], atomic.read_json(
         output.with_name("notes.json")
     )

@@ -18,6 +18,7 @@ from everypoint.interfaces.viewer.tracking.board import Board, key_of
 from everypoint.motion.files import save_model
 from everypoint.pipeline.stages import frames, tracks
 from everypoint.trackers.preview import Rank
+from tests.stages import call
 from tests.unit.motion.inputs.long_tracks import made
 from tests.unit.trackers.live.scenes import texture
 
@@ -40,16 +41,16 @@ def test_the_stage_ends_tracks_at_a_cut(preset, tmp_path):
     for t, image in enumerate(made.images([made.BACKGROUND], 10)):
         cv2.imwrite(str(folder / f"{t}.png"), image if t < 5 else image[::-1] // 2 + np.uint8([0, 0, 120]))
     stored, output = str(tmp_path / "frames" / "frames.npy"), tmp_path / "tracks.npz"
-    frames.run(entry=discover(folder.parent)[0], options={}, output=stored)
+    call(frames, entry=discover(folder.parent)[0], options={}, output=stored)
     ids = np.array(["a", "b"])
     save_queries(tmp_path / "queries.npz", np.float32([[0, 48, 32], [9, 48, 32]]), ids, ids, NO_CORRECTIONS)
-    options = load_preset(preset).model_dump()
-    files = {"queries": str(tmp_path / "queries.npz"), "output": str(output), "table": str(tmp_path / "tracks.csv")}
+    options = load_preset(preset)
+    files = {"queries": str(tmp_path / "queries.npz"), "output": str(output)}
     if preset == "motion-model":
         model = made.trained(preset, 1)
         model.video, files["model"] = load_meta(tmp_path / "frames"), str(tmp_path / "model.pt")
         save_model(files["model"], model)
-    tracks.run(frames=stored, options=options, preset=preset, seed=0, device="cpu", threads=1, **files)
+    call(tracks, frames=stored, options=options, preset=preset, seed=0, device="cpu", threads=1, **files)
     assert not load_tracks(output).visible[np.repeat([[False, True], [True, False]], 5, 0)].any()
 
 

@@ -7,8 +7,8 @@ import torch
 
 from everypoint.base.artifacts.folder import sha256_of
 from everypoint.base.artifacts.matches import save_matches
-from everypoint.pipeline.plan.preset_jobs import optimize_job
 from everypoint.pipeline.stages import optimize
+from tests.stages import call
 from tests.unit.motion.training.made import camera_matches
 from tests.unit.motion.training.test_run import small_preset, video
 
@@ -30,10 +30,12 @@ def test_the_model_does_not_depend_on_the_number_of_threads(tmp_path):
     for threads in (1, 2):
         output = tmp_path / str(threads) / "model.pt"
         torch.set_num_threads(threads)
-        optimize.run(
+        call(
+            optimize,
             matches=str(tmp_path / "matches.npz"),
             frames=str(frames / "frames.npy"),
-            job=optimize_job("small", preset),
+            options=preset,
+            threads=threads,
             seed=0,
             output=str(output),
             device="cpu",

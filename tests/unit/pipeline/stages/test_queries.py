@@ -14,6 +14,7 @@ from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 from everypoint.pipeline.clip.queries import grid_points
 from everypoint.pipeline.stages import queries as stage
+from tests.stages import call
 from tests.unit.base.artifacts.made import save_video
 from tests.unit.motion.inputs.long_tracks import made
 
@@ -150,7 +151,8 @@ def test_ground_truth_gives_queries_of_every_mode(folder):
 def test_run_writes_three_files(folder, tmp_path):
     frames = np.zeros((6, 20, 30, 3), np.uint8)
     save_video(tmp_path / "out" / "frames", frames, meta())
-    stage.run(
+    call(
+        stage,
         entry=Entry("clip", "images", folder / "clip"),
         options={"grid": 3},
         evaluate={},
@@ -176,16 +178,17 @@ def test_annotations_of_another_video_are_refused_unless_verified(tmp_path):
     clip = entry(tmp_path, annotations=tmp_path / "clip.annotations.npz")
     np.savez(clip.annotations, **arrays)
     with pytest.raises(InputError, match="does not follow its video: only .* verified=True"):
-        stage.run(entry=clip, options={}, evaluate={}, **files)
+        call(stage, entry=clip, options={}, evaluate={}, **files)
     np.savez(clip.annotations, **arrays, verified=True)
-    stage.run(entry=clip, options={}, evaluate={}, **files)
+    call(stage, entry=clip, options={}, evaluate={}, **files)
 
 
 def test_what_is_noticed_reaches_the_report(folder, tmp_path):
     """Not only the log, which nobody reads."""
     save_video(tmp_path / "out" / "frames", np.zeros((6, 20, 30, 3), np.uint8), meta(warnings=["it is interlaced"]))
     (folder / "clip.queries.csv").write_text("t,x,y,id\n0,5,5,a\n9,5,5,a\n")
-    stage.run(
+    call(
+        stage,
         entry=entry(folder, queries=folder / "clip.queries.csv"),
         options={},
         evaluate={},

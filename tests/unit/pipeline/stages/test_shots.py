@@ -9,6 +9,7 @@ from everypoint.data.video.decoding.cuts import CutDetector
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 from everypoint.pipeline.stages import shots
+from tests.stages import call
 from tests.unit.data.video.clips import encode, pattern
 
 
@@ -21,7 +22,7 @@ def test_shots_of_two_frames_or_more(tmp_path, monkeypatch, cuts, ranges):
     entry = Entry("a", "video", path)
     if ranges is None:
         with pytest.raises(InputError, match="no shot of two frames"):
-            shots.run(entry=entry, options={}, output=str(tmp_path / "shots.json"))
+            call(shots, entry=entry, options={}, output=str(tmp_path / "shots.json"))
         return
-    shots.run(entry=entry, options={}, output=str(tmp_path / "shots.json"))
+    call(shots, entry=entry, options={}, output=str(tmp_path / "shots.json"))
     assert atomic.read_json(tmp_path / "shots.json") == {"shots": ranges, "frames": 5, "cuts": cuts}

@@ -14,7 +14,7 @@ import pytest
 from everypoint.base.artifacts import atomic
 from everypoint.config.pips_training import ExportOptions
 from everypoint.errors import InputError
-from everypoint.pipeline.jobs.shards import shard_range
+from everypoint.pipeline.jobs.parts import part_range
 from everypoint.pips_training.data import clip_files, export, pipeline, sampling, spatial
 from everypoint.pips_training.data.odyssey import sequence_folders
 from tests.shared import ROOT
@@ -103,7 +103,7 @@ def test_clips_of_a_range_are_those_of_the_whole(undisturbed, root, tmp_path):
     files, _, _ = undisturbed
     made = begin(root, tmp_path)
     for shard in (3, 1):
-        export.export_clips(made, shard_range(12, shard, 4))
+        export.export_clips(made, part_range(12, shard, 4))
     found = files_of(tmp_path)
     assert found
     assert found.items() <= files.items()

@@ -11,6 +11,7 @@ from everypoint.base.artifacts import atomic
 from everypoint.pipeline.plan.make import make_plan
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.plugins import Tracker
+from tests.unit.pipeline.plan.made import written
 from tests.unit.trackers.trained import test_plugin
 
 installed = test_plugin.installed
@@ -38,7 +39,7 @@ def lengths(request, installed, tmp_path, monkeypatch):
 
 def planned_seconds(**queries):
     plan = make_plan({"methods": ["mine"], "queries": queries, "shards": {"size": 1}}, "c.yaml")
-    return Needs(plan).cost("tracks", plan.videos.path("a", "tracks", "mine")).seconds
+    return Needs(plan).cost(plan.step("a", "tracks")).seconds
 
 
 @pytest.mark.parametrize("queries", [{"query_frame": 5}, {"every": 6}, {"every": 3, "horizon": 4}], ids=str)
@@ -54,7 +55,8 @@ def test_the_calls_for_labels_are_counted_before_and_after_the_stage_queries(len
     assert planned_seconds(horizon=2) == sum(lengths)  # a horizon does not apply to labels
     Path("videos/a.queries.csv").write_text("of another program\n")
     assert planned_seconds() > sum(lengths)
-    atomic.save_npz("results/a/queries/queries.npz", queries=QUERIES)
+    plan = make_plan({"methods": ["mine"], "shards": {"size": 1}}, "c.yaml")
+    atomic.save_npz(written(plan, "a", "queries", "queries.npz"), queries=QUERIES)
     assert planned_seconds() == sum(lengths)
 
 

@@ -16,11 +16,11 @@ from everypoint.config.presets import load_preset
 from everypoint.config.variants import preset_of
 from everypoint.errors import ConfigError, EverypointError
 from everypoint.pipeline.jobs import costs
-from everypoint.pipeline.plan.preset_jobs import jobs_of
 from everypoint.plugins import Tracker, TrackerError
 from everypoint.trackers.base import TrackInputs, track
 from everypoint.trackers.trained import plugin
 from tests.plugins import install
+from tests.stages import steps_of
 
 PATH = np.array([[20 + t * t, 14 + 2 * t] for t in range(6)], np.float32)
 PIXELS = np.dstack(np.meshgrid(np.arange(64), np.arange(40)))
@@ -182,7 +182,7 @@ def test_variants_inherit_options_but_not_those_of_another_tracker(installed):
 def test_a_version_changes_the_keys_and_a_cost_only_the_requests(installed, model):
     def planned(**traits):
         preset = installed(Tracker(**traits)(lambda frames, queries: None))
-        keys = [job.key for job in jobs_of(model, load_preset(model, {model: {"source": "mine"}}))]
+        keys = [step.name for step in steps_of(model, load_preset(model, {model: {"source": "mine"}}))]
         return preset.depends(), keys, costs.tracks(Size(10, 40, 64), preset, 5).seconds
 
     options, keys, seconds = planned()

@@ -15,6 +15,7 @@ from everypoint.data.video.sources.discover import Entry, only_entry
 from everypoint.errors import InputError
 from everypoint.motion.inputs.depth.file import FileDepth
 from everypoint.pipeline.stages import depth as stage
+from tests.stages import call
 from tests.unit.data.video.sources.test_folders import files
 from tests.unit.motion.inputs.depth.videos import depth_of, frames_and_meta
 from tests.unit.motion.inputs.depth.writers import WRITERS, picture
@@ -174,8 +175,8 @@ def test_the_stage_leaves_its_warnings_for_the_terminal_and_the_report(tmp_path,
     write_video(video / "frames", lambda keep: [*map(keep, frames), meta][-1])
     monkeypatch.setattr(stage, "prepare", lambda device, _: device)  # it would set the threads of other tests
     paths = {"frames": str(video / "frames/frames.npy"), "output": str(video / "depth/key/depth.npy")}
-    options = DepthFiles(folder="depth").depends()
-    stage.run(**paths, options=options, device="cpu", threads=1, folder=tmp_path / "depth", entry=source)
+    options = DepthFiles(folder="depth")
+    call(stage, **paths, options=options, device="cpu", threads=1, files=[tmp_path / "depth"], entry=source)
     series, rate = notes_of(video)
     assert "0.npy, and not from those like 0.png" in series
     assert "has 2 files, and clip has 4 frames" in rate

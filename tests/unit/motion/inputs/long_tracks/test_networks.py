@@ -12,10 +12,10 @@ from everypoint.correspondences.flow.pairs import plan_pairs
 from everypoint.motion.inputs.long_tracks.assembly import long_tracks_of
 from everypoint.motion.inputs.long_tracks.networks import Networks, StoredNetworks
 from everypoint.motion.inputs.sources.base import SparseVideo
-from everypoint.pipeline.plan.preset_jobs import jobs_of
 from everypoint.trackers.selection.network import WEIGHTS, load_network
 from tests.fakes import cotracker_weights, install_cotracker
 from tests.fakes.cuda import fake_cuda
+from tests.stages import steps_of
 from tests.unit.correspondences.features.test_resnet import random_resnet
 from tests.unit.correspondences.features.test_vit import authors_file
 from tests.unit.correspondences.flow.scenes import shifted_texture
@@ -96,7 +96,7 @@ def test_loaded_flows_are_those_of_their_files(tmp_path, monkeypatch, megabytes)
 @pytest.mark.parametrize("where", ["all", None])
 def test_one_line_replaces_the_flows_by_checked_tracks_of_cotracker(name, where):
     preset = load_preset(name, {where or name: {"source": "cotracker"}})
-    assert "flow" not in {job.stage for job in jobs_of(name, preset)}
+    assert "flow" not in {step.stage.name for step in steps_of(name, preset)}
     assert preset.feature_maps.model == "dinov2-vits14"
     assert preset.sparse.cotracker.cycle_threshold
     assert preset.sparse.appearance_threshold

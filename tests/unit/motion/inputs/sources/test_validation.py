@@ -11,10 +11,12 @@ import everypoint
 from everypoint.base.artifacts.runs import events
 from everypoint.base.artifacts.runs.notes import notes_of, write_source_notes
 from everypoint.base.artifacts.video import write_video
+from everypoint.config.presets import load_preset
 from everypoint.errors import InputError
 from everypoint.motion.inputs.sources.cotracker import CotrackerSource
 from everypoint.pipeline.stages import source_tracks, sparse
 from everypoint.trackers.trained.point_tracks import PointTracks
+from tests.stages import call
 from tests.unit.correspondences.flow.test_agreement import moving_texture
 from tests.unit.motion.inputs.depth.videos import frames_and_meta
 
@@ -36,12 +38,9 @@ def run(tmp_path, monkeypatch):
         group = queries, PointTracks(xy.astype(np.float32), scores, scores), *errors
         monkeypatch.setattr(CotrackerSource, "_round_trips", lambda *_: [group])
         monkeypatch.setattr(CotrackerSource, "describe", lambda _: {})
-        if stage == "sparse":
-            output, options = tmp_path / "sparse/key/matches.npz", {"source": {"cotracker": {}}, "per_pair": 200}
-            sparse.run(**common, options=options, output=str(output), statistics=str(output.with_name("sparse.json")))
-        else:
-            output = tmp_path / "source_tracks/key/tracks.npz"
-            source_tracks.run(**common, options={"source": {"cotracker": {}}}, output=str(output))
+        options = load_preset("omnimotion", {"omnimotion": {"sparse": {"cotracker": {}, "per_pair": 200}}})
+        module = sparse if stage == "sparse" else source_tracks
+        call(module, **common, options=options, source="cotracker", output=tmp_path / stage / "key/result.npz")
         return notes_of(tmp_path)
 
     return run

@@ -13,6 +13,7 @@ from everypoint.config.cost import START_TORCH
 from everypoint.pipeline.plan.make import make_plan
 from everypoint.pipeline.plan.resources import estimate
 from everypoint.pipeline.plan.resources.needs import FORKED_SHARE, Needs
+from tests.unit.pipeline.plan.made import finish, written
 
 HERE = {"videos": "videos", "device": "cpu"}
 
@@ -64,10 +65,8 @@ def test_what_is_there_already_is_not_to_come(videos, tmp_path):
     before = estimate.estimate(plan)
     assert before.to_come == before.bytes
     assert not any("still to come" in line for line in before.lines)
-    (tmp_path / "results" / "two" / "frames").mkdir(parents=True)
-    (tmp_path / "results" / "two" / "frames" / "video.json").write_text("{}")
-    (tmp_path / "results" / "two" / "frames" / "frames.npy").write_text("")
-    after = estimate.estimate(plan)
+    finish(plan, "two", "frames")
+    after = estimate.estimate(make_plan(HERE | {"methods": ["chain"]}, "x"))
     assert after.bytes == before.bytes
     assert before.to_come - after.to_come == pytest.approx(12 * 96 * 128 * 3, rel=0.05)
     assert any(line.startswith("still to come") for line in after.lines)
@@ -99,8 +98,7 @@ def test_a_long_list_is_cut(tmp_path, monkeypatch):
 def test_shots_count_once_they_are_known(videos, tmp_path):
     plan = make_plan(HERE | {"methods": ["chain"], "frames": {"on_cut": "split"}}, "x")
     whole = estimate.total(jobs_of(plan, "two"))
-    (tmp_path / "results" / "two" / "shots").mkdir(parents=True)
-    listing = tmp_path / "results" / "two" / "shots" / "shots.json"
+    listing = written(plan, "two", "shots", "shots.json")
     listing.write_text(json.dumps({"shots": [[0, 6], [6, 12]]}))
     cut = estimate.total(jobs_of(plan, "two"))
     assert cut.pairs == 2 * 2 * 5 < whole.pairs

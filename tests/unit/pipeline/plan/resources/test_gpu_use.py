@@ -31,12 +31,12 @@ def test_motion_model_reserves_no_gpu_that_it_would_use_for_less_than_a_third(le
     jobs = jobs_of(needs_of("motion-model", device="auto", **overrides), "a")
     assert all(job.work.device_seconds >= job.work.gpu_seconds / 3 for job in jobs)
     assert any(job.work.gpu_seconds for job in jobs) == is_long
-    assert estimator_of("motion-model", overrides=overrides).request("motion-model", 0).on_gpu == is_long
+    assert estimator_of("motion-model", overrides=overrides).demand("motion-model", 0).on_gpu == is_long
 
 
 def test_a_shard_without_its_gpu_requests_the_time_of_a_cpu(lengths):
     lengths |= {"a": 100, "b": 100}
-    auto, cpu, cuda = (estimator_of("cadex-fast", device=of).request("cadex-fast", 0) for of in ("auto", "cpu", "cuda"))
+    auto, cpu, cuda = (estimator_of("cadex-fast", device=of).demand("cadex-fast", 0) for of in ("auto", "cpu", "cuda"))
     assert auto == cpu
     assert cuda.on_gpu
     assert cuda.cost.elapsed(1) < cpu.cost.elapsed(1)
@@ -48,8 +48,8 @@ def test_a_gpu_hardly_shortens_the_refinement_of_many_points(lengths, preset, fr
     lengths["a"] = frames
     Path("videos/a.queries.csv").write_text("t,x,y\n" + 10_000 * "0,1,1\n")
     cpu, cuda = needs_of(preset), needs_of(preset, device="cuda")
-    job = cpu.plan.videos.path("a", "tracks", preset)
-    assert cpu.minutes("tracks", job) / 2 < cuda.minutes("tracks", job) < cpu.minutes("tracks", job)
+    job = cpu.plan.step("a", "tracks")
+    assert cpu.minutes(job) / 2 < cuda.minutes(job) < cpu.minutes(job)
 
 
 def test_the_lines_name_only_idle_time_that_matters():
@@ -73,4 +73,4 @@ def test_shards_leave_cores_for_the_other_gpus(monkeypatch, cores, threads):
     monkeypatch.setattr(devices, "present", lambda: list("0123"))
     monkeypatch.setattr(devices, "likely", lambda: True)
     monkeypatch.setattr(shard_estimate, "processors", lambda: cores)
-    assert estimator_of("omnimotion-raft", here=True).request("omnimotion-raft", 0).threads == threads
+    assert estimator_of("omnimotion-raft", here=True).demand("omnimotion-raft", 0).threads == threads

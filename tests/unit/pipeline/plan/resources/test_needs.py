@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from types import SimpleNamespace
+from dataclasses import replace
 
 import cv2
 import numpy as np
@@ -13,6 +13,7 @@ from everypoint.config.cost import Size
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.plan.make import make_plan
 from everypoint.pipeline.plan.resources.needs import Needs
+from tests.unit.pipeline.plan.made import written
 
 
 @pytest.fixture
@@ -30,12 +31,13 @@ def videos(tmp_path, monkeypatch):
 
 
 def plan_of(**keys):
-    return make_plan({"methods": ["omnimotion"], **keys}, "c.yaml")
+    return make_plan(
+        {"methods": ["omnimotion"], "overrides": {"omnimotion": {"windows": {"above": 1000}}}, **keys}, "c.yaml"
+    )
 
 
-def of(plan, video, stage="", **others):
-    key = next(iter(plan.methods[stage])) if stage in plan.methods else ""
-    return SimpleNamespace(video=video, preset="omnimotion", key=key, **others)
+def job_of(needs, video, stage):
+    return needs.plan.step(video, stage).jobs()[0]
 
 
 @pytest.mark.slow
@@ -48,44 +50,42 @@ def test_sizes_are_those_of_the_used_frames(videos):
 
 
 def test_a_shot_has_its_own_size(videos):
-    plan = plan_of(frames={"on_cut": "split"}).videos
+    plan = (whole := plan_of(frames={"on_cut": "split"})).videos
     assert plan.size("long-shot02") == Size(600, 480, 640)  # before the shots are known
-    atomic.write_json(videos.parent / "results" / "long" / "shots" / "shots.json", {"shots": [[0, 500], [500, 600]]})
+    atomic.write_json(written(whole, "long", "shots", "shots.json"), {"shots": [[0, 500], [500, 600]]})
     assert plan.size("long-shot02") == Size(100, 480, 640)
 
 
 def test_a_long_video_is_split_into_jobs_and_a_short_one_is_not(videos):
     plan = plan_of(jobs={"minutes": 0.02})
-    (features,), (matches,) = plan.methods["features"], plan.jobs["matches"]
-    assert len(plan.inputs_of("matches", SimpleNamespace(video="long", key=matches))["flow"]) > 5
-    assert len(plan.inputs_of("matches", SimpleNamespace(video="short", key=matches))["flow"]) == 1
-    parts = plan.inputs_of("features", of(plan, "long", "features"))["parts"]
-    assert len(parts) > 1
-    assert parts[0] == f"results/long/features/{features}/1of{len(parts)}/features.npy"
-    assert "parts" not in plan.inputs_of("features", of(plan, "short", "features"))
-    gpus = Needs(plan_of(jobs={"minutes": 0.02}, device="cuda")).of("features")["gpu"]
-    assert gpus(of(plan, "long", "features")) == 0  # joining them needs none
-    assert gpus(of(plan, "long", "features", shard="1of2")) == gpus(of(plan, "short", "features")) == 1
+    assert len(plan.step("long", "flow").parts) > 5
+    assert len(plan.step("short", "flow").parts) == 1
+    long, short = plan.step("long", "features"), plan.step("short", "features")
+    assert len(Needs(plan).inputs(long)["parts"]) == len(long.parts) > 1
+    assert "parts" not in Needs(plan).inputs(short)
+    gpus = Needs(plan_of(jobs={"minutes": 0.02}, device="cuda")).resources()["gpu"]
+    assert gpus(long) == 0  # joining them needs none
+    assert gpus(long.jobs()[0]) == gpus(short) == 1
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("keys", [{"device": "cpu"}, {"device": "cuda"}, {"jobs": {"speed": 3.0, "memory": 2.0}}])
 def test_the_machine_does_not_change_the_number_of_jobs(videos, keys):
     one, other = plan_of(jobs={"minutes": 0.5}), plan_of(**{**keys, "jobs": {"minutes": 0.5, **keys.get("jobs", {})}})
-    assert one.inputs_of("tracks", of(one, "long")) == other.inputs_of("tracks", of(other, "long"))
+    assert one.step("long", "flow").parts == other.step("long", "flow").parts
 
 
 @pytest.mark.slow
 def test_every_try_requests_more_and_a_gpu_less_time_than_cores(videos):
     gpu, cpu = Needs(plan_of()), Needs(plan_of(device="cpu"))
-    for stage in ("frames", "shots", "flow", "features", "optimize", "tracks", "overlay"):
-        wildcards = of(gpu.plan, "long", stage, **({"shard": "1of1"} if stage == "flow" else {}))
-        minutes = [gpu.of(stage)["runtime"](wildcards, attempt) for attempt in (1, 2)]
-        memory = [gpu.of(stage)["mem_mb"](wildcards, attempt) for attempt in (1, 2)]
+    for stage in ("frames", "flow", "features", "optimize", "tracks", "overlay"):
+        step = job_of(gpu, "long", stage)
+        minutes = [gpu.resources()["runtime"](step, attempt) for attempt in (1, 2)]
+        memory = [gpu.resources()["mem_mb"](step, attempt) for attempt in (1, 2)]
         assert costs.LEAST_MINUTES <= minutes[0] < minutes[1], stage
         assert costs.LEAST_MB <= memory[0] < memory[1], stage
-        assert cpu.of(stage)["runtime"](wildcards) >= gpu.of(stage)["runtime"](wildcards)
-        assert cpu.of(stage)["mem_mb"](wildcards) <= gpu.of(stage)["mem_mb"](wildcards)
+        assert cpu.resources()["runtime"](step) >= gpu.resources()["runtime"](step)
+        assert cpu.resources()["mem_mb"](step) <= gpu.resources()["mem_mb"](step)
 
 
 @pytest.mark.slow
@@ -93,29 +93,22 @@ def test_only_methods_with_a_network_request_a_gpu(videos):
     overrides = {"cadex": {"flow": {"kind": "dis"}}}
     plan = plan_of(methods=["quick", "cadex", "omnimotion"], device="cuda", overrides=overrides)
     needs = Needs(plan)
-    assert [needs.of("tracks")["gpu"](SimpleNamespace(video="short", preset=name)) for name in plan.presets] == [
-        0,
-        1,
-        1,
-    ]
-    keys = {method.kind: key for key, method in plan.methods["flow"].items()}
-    assert [needs.of("flow")["gpu"](SimpleNamespace(video="short", key=keys[kind])) for kind in ("dis", "raft")] == [
-        0,
-        1,
-    ]
+    assert [needs.on_gpu(plan.step("short", "tracks", name)) for name in plan.presets] == [False, True, True]
+    flows = [step for step in plan.video("short").steps.values() if step.stage.name == "flow"]
+    assert {step.options.kind: needs.on_gpu(step) for step in flows} == {"dis": False, "raft": True}
 
 
 @pytest.mark.slow
-def test_a_shard_requests_its_part(videos):
+def test_a_part_requests_its_share(videos):
     needs = Needs(plan_of(device="cpu"))
-    whole, part = (needs.cost("flow", of(needs.plan, "long", "flow", shard=shard)) for shard in ("1of1", "2of4"))
+    whole, part = (needs.cost(replace(job_of(needs, "long", "flow"), part=part)) for part in ("1of1", "2of4"))
     assert part.seconds == pytest.approx(whole.seconds / 4)
     assert part.megabytes == whole.megabytes
 
 
 def test_threads_speed_and_memory_are_factors(videos):
     needs, fast = Needs(plan_of(device="cpu")), Needs(plan_of(device="cpu", jobs={"speed": 2.0, "memory": 3.0}))
-    wildcards = of(needs.plan, "long", "flow", shard="1of1")
-    assert needs.of("flow")["runtime"](wildcards) > needs.of("flow")["runtime"](wildcards, threads=4)
-    assert needs.of("flow")["runtime"](wildcards) == pytest.approx(2 * fast.of("flow")["runtime"](wildcards), abs=1)
-    assert 3 * needs.of("flow")["mem_mb"](wildcards) == pytest.approx(fast.of("flow")["mem_mb"](wildcards), abs=3)
+    step = job_of(needs, "long", "flow")
+    assert needs.resources()["runtime"](step) > needs.resources()["runtime"](step, threads=4)
+    assert needs.resources()["runtime"](step) == pytest.approx(2 * fast.resources()["runtime"](step), abs=1)
+    assert 3 * needs.resources()["mem_mb"](step) == pytest.approx(fast.resources()["mem_mb"](step), abs=3)

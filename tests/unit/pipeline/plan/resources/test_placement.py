@@ -27,15 +27,8 @@ def on_cluster(preset="motion-model", resources=None, **keys):
     return Placement(workflow, needs), needs
 
 
-def wildcards(needs, stage, video="short"):
-    own = {} if stage == "frames" else {"preset": needs.plan.config.methods[0]}
-    if stage in ("source_tracks", "long_tracks"):
-        own = {"key": next(iter(needs.plan.jobs[stage]))}
-    return Wildcards(fromdict={"video": video} | own)
-
-
 def grouped(placement, needs, video="short"):
-    return tuple(stage for stage in BEFORE + AFTER if placement.group(stage)(wildcards(needs, stage, video)))
+    return tuple(stage for stage in BEFORE + AFTER if placement.group_of(needs.plan.step(video, stage)))
 
 
 def test_only_short_jobs_without_a_gpu_are_grouped():
@@ -69,23 +62,23 @@ def test_after_a_failure_each_job_of_that_video_runs_alone():
 @pytest.mark.parametrize(("device", "apart"), [("auto", False), ("cuda", True)])
 def test_no_gpu_waits_for_the_chaining(device, apart):
     _, needs = on_cluster("omnimotion-raft", device=device)
-    job = wildcards(needs, "long_tracks")
+    job = needs.plan.step("short", "long_tracks")
     assert bool(needs.networks(job)) == apart
-    assert needs.of("long_tracks")["gpu"](job) == 0
+    assert needs.resources()["gpu"](job) == 0
 
 
 @pytest.mark.slow
 def test_the_tracks_of_a_refined_model_request_no_gpu():
     _, needs = on_cluster()
-    assert needs.of("tracks")["gpu"](wildcards(needs, "tracks")) == 0
+    assert needs.resources()["gpu"](needs.plan.step("short", "tracks")) == 0
 
 
 @pytest.mark.slow
 def test_omnimotion_requests_the_time_that_its_authors_report():
     _, needs = on_cluster("omnimotion")
-    job = wildcards(needs, "optimize")
-    assert 8 <= needs.seconds("optimize", job) / 3600 <= 9
-    assert 13 <= needs.minutes("optimize", job) / 60 <= 14
+    job = needs.plan.step("short", "optimize")
+    assert 8 <= needs.seconds(job) / 3600 <= 9
+    assert 13 <= needs.minutes(job) / 60 <= 14
 
 
 def test_only_the_jobs_that_import_a_package_get_its_environment(monkeypatch):
@@ -93,7 +86,10 @@ def test_only_the_jobs_that_import_a_package_get_its_environment(monkeypatch):
     placement, needs = on_cluster("omnimotion-fast", overrides={"omnimotion-fast": changes})
     expected = {"source_tracks": "cotracker", "optimize": "tinycudann", "tracks": "torch"}
     for stage, name in expected.items():
-        assert placement.environment(stage)(wildcards(needs, stage)) == f"../envs/{name}.yaml"
+        assert (
+            placement.environment(stage)(Wildcards(fromdict={"preset": needs.plan.step("short", stage).name}))
+            == f"../envs/{name}.yaml"
+        )
     monkeypatch.setattr("importlib.util.find_spec", lambda _: None)
     assert [line.split()[0] for line in missing_packages(needs.plan, every_stage(needs.plan))] == [
         "CoTracker",

@@ -1,0 +1,191 @@
+"""The command line of a step: ``everypoint stage NAME`` with one flag per argument of the stage's function.
+
+Results of other stages and the user's files are paths. Options and the source are JSON.
+"""
+
+from __future__ import annotations
+
+import argparse
+import functools
+import json
+import logging
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any, get_origin
+
+from everypoint.base.artifacts.read_errors import retried
+from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
+from everypoint.base.artifacts.runs.store import Store
+from everypoint.config.base import NAMING, Method, Options, method_from, type_arguments
+from everypoint.config.trackers import Preset, parse_preset
+from everypoint.config.user import Config
+from everypoint.data.video.sources.discover import Entry
+from everypoint.errors import InputError, ResourceError, shown, some
+from everypoint.pipeline.jobs.job import Job, add_job_flags, job_of
+from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step
+from everypoint.pipeline.stages.framework.expected_files import ExpectedFiles
+from everypoint.pipeline.stages.framework.keyed import KeyedResult
+from everypoint.pipeline.stages.framework.keys import Keys, shot_of, weight_file, weights_of
+from everypoint.pipeline.stages.framework.publishing import finished_key, retire_others
+from everypoint.pipeline.stages.framework.video import CACHE, Video, source_files
+
+OF_THE_JOB = ("output", "part", "device", "threads", "digest", "video", "preset")  # which no step has as arguments
+IN_PROCESS = ("footage", "labels", "whole", "table")  # arguments that only Python can pass
+RESTORING = "the store has its result"
+
+logger = logging.getLogger(__name__)
+
+
+def words_of(step: Step) -> list[str]:
+    """The flags for the arguments of a step, except its inputs."""
+    values = {name: value for name, value in step.arguments.items() if name not in step.stage.input_names}
+    names = {"video": step.video.name, "name": step.name, "part": step.part}
+    return flags_of(values | names)
+
+
+def flags_of(values: Mapping[str, Any]) -> list[str]:
+    """One word ``--name=value`` for each value that is not empty."""
+    return [f"{_flag(name)}={_text(value)}" for name, value in values.items() if value]
+
+
+def _flag(name: str) -> str:
+    return f"--{name.replace('_', '-')}"
+
+
+def _text(value: Any) -> str:
+    if isinstance(value, str | Path):
+        return str(value)
+    plain = brief(value) if isinstance(value, Options) else value.to_json() if isinstance(value, Entry) else value
+    return json.dumps(plain, separators=(",", ":"), default=str)
+
+
+def brief(options: Options) -> dict[str, Any]:
+    """The values from which options can be made again: those that choose a class, and those that are no defaults."""
+    plain, found = options.model_dump(mode="json"), {}
+    for name, field in type(options).model_fields.items():
+        if (value := getattr(options, name)) != field.get_default(call_default_factory=True) or name in NAMING:
+            found[name] = brief(value) if isinstance(value, Options) else plain[name]
+    return found
+
+
+def _value(text: str, hint: Any) -> Any:
+    """The reverse of :func:`_text` for an argument of this type."""
+    types = [hint, *type_arguments(hint)]
+    origins = set(map(get_origin, types))
+    if dict in origins:
+        return {name: path and Path(path) for name, path in json.loads(text).items()}
+    if Sequence in origins:
+        return list(map(Path, json.loads(text)))
+    if Path in types or str in types:
+        return Path(text) if Path in types else text
+    plain = json.loads(text)
+    if Entry in types:
+        return Entry.from_json(plain)
+    kind = next((of for of in types if isinstance(of, type) and issubclass(of, Options)), None)
+    if kind is None:
+        return plain
+    if issubclass(kind, Preset):
+        return parse_preset(plain)
+    return (
+        method_from(kind, plain) if issubclass(kind, Method) and "kind" not in kind.__annotations__ else kind(**plain)
+    )
+
+
+def parser_of(stage: Stage) -> argparse.ArgumentParser:
+    """The parser of a stage's command."""
+    parser = argparse.ArgumentParser(
+        f"everypoint stage {stage.name}", description=stage.run.__doc__, allow_abbrev=False
+    )
+    for name in stage.types:
+        if name in stage.input_names:
+            parser.add_argument(_flag(name), nargs="*", type=Path, default=[], metavar="PATH")
+        elif name not in (*OF_THE_JOB, *IN_PROCESS):
+            parser.add_argument(_flag(name))
+    parser.add_argument("--output", type=Path, required=True, help="the first output; the others lie beside it")
+    parser.add_argument("--name", default="", help="of the preset or method")
+    parser.add_argument("--part", default="", help="of the work, such as 2of4")
+    parser.add_argument("--key", required=True, help="that the options and files must give")
+    parser.add_argument("--store", type=Path, required=True, help="which is asked first, and gets the result")
+    parser.add_argument("--force", nargs="?", const=True, help="compute the result even if the store has it")
+    parser.add_argument("--plugin-code", type=json.loads, default={}, help="the versions of plug-ins")
+    parser.add_argument("--source-state", type=json.loads, help="the source's content when the run started")
+    parser.add_argument("--why", help="the job runs, for its log")
+    add_job_flags(parser)
+    return parser
+
+
+def arguments_in(stage: Stage, flags: argparse.Namespace) -> dict[str, Any]:
+    """The reverse of :func:`words_of`."""
+    names = (name for name in stage.types if name not in (*OF_THE_JOB, *IN_PROCESS, *stage.input_names))
+    return {name: _value(text, stage.types[name]) for name in names if (text := getattr(flags, name)) is not None}
+
+
+class Command:
+    """One call of ``everypoint stage``. It derives its key from its own arguments, and refuses to write any other."""
+
+    def __init__(self, stage: Stage, words: Sequence[str]) -> None:
+        self._stage, self._flags = stage, parser_of(stage).parse_args(words)
+        flags = self._flags
+        self._inputs: dict[str, list[Path]] = {of: paths for of in stage.input_names if (paths := getattr(flags, of))}
+        self._folder = flags.output.parent if stage.outputs else flags.output
+        inputs = [path for paths in self._inputs.values() for path in paths]
+        own: dict[str, Any] = {"fingerprint": flags.key, "has_key": self._is_finished}
+        self.job: Job = job_of(flags, stage.name, inputs=inputs, outputs=[flags.output], **own)
+
+    def run(self) -> None:
+        """Restore or compute the result. Options are parsed only now, since a plug-in may start CUDA."""
+        flags, step = self._flags, self._step
+        if flags.why:
+            logger.info("this job runs because %s", flags.why)
+        store = Store(flags.store)
+        result = KeyedResult.of(step, Key(flags.key), self._folder, store, is_forced=bool(flags.force))
+        result.make(retried(self._compute), self._derive)
+        if not step.stage.is_published:  # else the former result is in use until this one is published
+            try:
+                retire_others(step.stage, self._folder, store)
+            except ResourceError as error:
+                logger.warning("the former result stays: %s", error)
+
+    def _is_finished(self) -> bool:
+        found = load_key(self._folder / KEY_FILE)
+        return found is not None and bool(found.files) and found.digest.startswith(self._flags.key)
+
+    @functools.cached_property
+    def _step(self) -> Step:
+        stage, flags = self._stage, self._flags
+        values = arguments_in(stage, flags)
+        own = {"frames": values["options"]} if stage.role is Role.DECODING else {}
+        config = Config.model_validate({}).model_copy(update=own | {"plugin_code": flags.plugin_code})
+        video = Video(config, flags.video, values.get("entry"), cache=Path(CACHE))
+        video.planned_content = flags.source_state and flags.source_state[0]
+        return Step(stage, video, values, flags.name, part=flags.part)
+
+    def _derive(self) -> Key:
+        """The key of the step as its files are now; raises :class:`InputError` unless it is the wanted one."""
+        step, wanted, state = self._step, self._flags.key, self._flags.source_state
+        if state:
+            ExpectedFiles(source_files(step.entry), state[0], Path(CACHE), *state[1:]).check()
+        inputs = {
+            name: [finished_key(path if path.is_dir() else path.parent) for path in paths]
+            for name, paths in self._inputs.items()
+        }
+        step.video.shot = shot_of(inputs)
+        key = Keys(lambda _, key: key.digest != wanted, lambda _, key: key.digest == wanted).derive(step, inputs)
+        if key.digest == wanted:
+            return key
+        if self._flags.why == RESTORING:
+            raise InputError(
+                f"the stored result of {step.stage.name} is damaged or gone", cure="run again to compute it"
+            )
+        files = [*step.files(), *filter(None, (weight_file(name) for name, _ in weights_of(step)))]
+        what = f"{some(list(map(shown, files)), 4)} has" if files else "the inputs, the options or everypoint have"
+        raise InputError(f"{what} changed since the run started", cure="run again")
+
+    def _compute(self) -> None:
+        stage, flags, values = self._stage, self._flags, dict(self._step.arguments)
+        for name, paths in self._inputs.items():
+            values[name] = paths if get_origin(stage.types[name]) is Sequence else paths[0]
+        values |= {"output": flags.output, "part": flags.part, "device": self.job.device, "threads": flags.threads}
+        values |= {"digest": Key(flags.key).of_part(flags.part).digest, "video": flags.video, "preset": flags.name}
+        flags.output.parent.mkdir(parents=True, exist_ok=True)
+        stage.run(**{name: value for name, value in values.items() if name in stage.types})
