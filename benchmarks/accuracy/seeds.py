@@ -5,7 +5,7 @@
 
 It prints the AJ of each seed on whole DAVIS clips and simulated robots, and ends with 1 if a fit has collapsed or the
 seeds of a clip are more than 1.5 apart. The folder KEEP stores long tracks and models, so a stopped run resumes.
-All 48 fits take about half an hour of one core.
+A seed also moves the long tracks, which the presets share. All 48 fits take about an hour of one core.
 """
 
 from __future__ import annotations

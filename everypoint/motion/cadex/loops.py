@@ -22,7 +22,8 @@ from everypoint.base.numerics.reproducible import subnormals_flushed
 from everypoint.base.numerics.vectors import LANES, larger, load, store, total, zeros
 from everypoint.motion.layers.parts import PART, TILE, in_parts, part_count
 
-ONE, ZERO = np.float32(1), np.float32(0)
+ONE, HALF, ZERO = np.float32(1), np.float32(0.5), np.float32(0)
+SATURATED = np.float32(9)  # from which tanh is 1 in single precision
 Arrays = tuple[np.ndarray, ...]
 
 
@@ -239,6 +240,22 @@ class Saved(NamedTuple):
 
 
 @subroutine
+def _tanh(values: np.ndarray, factor: np.float32, offset: np.float32) -> None:
+    """Replace each v by factor tanh(factor v) + offset, to within 1e-6. Calls of the library's would not be vectorised.
+
+    Lambert's continued fraction gives p / q = tanh(v / 4), and the angle is then doubled twice.
+    """
+    for k in range(len(values)):
+        x = factor * values[k]
+        x = np.float32(0.25) * (SATURATED if x > SATURATED else -SATURATED if x < -SATURATED else x)
+        s = x * x
+        p = x * (ONE + s * (np.float32(5 / 39) + s * (np.float32(2 / 715) + s * np.float32(1 / 135135))))
+        q = ONE + s * (np.float32(6 / 13) + s * (np.float32(10 / 429) + s * np.float32(4 / 19305)))
+        p, q = (p + p) * q, p * p + q * q
+        values[k] = factor * (p + p) * q / (p * p + q * q) + offset
+
+
+@subroutine
 def _block(weights: Arrays, block: int) -> Arrays:
     return weights[0][block], weights[1][block], weights[2][block], weights[3][block], weights[4][block]
 
@@ -254,12 +271,14 @@ def _forward(weights: Arrays, route: Route, points: np.ndarray, saved: Saved, be
             kept, second, shares = saved.kept[stop][part], saved.second[stop][part], saved.by_raw[stop][part]
             for n in range(len(kept)):
                 for k in range(2):
-                    kept[n, k] = np.tanh(np.float32(points[k + (k >= axis), first + n]))
+                    kept[n, k] = points[k + (k >= axis), first + n]
+            _tanh(kept.reshape(-1), ONE, ZERO)
             _network(block, route.layout, kept, route.times[row][part], route.slope, second)
             np.dot(second, block[3].T, shares)
             for n in range(len(shares)):
                 for k in range(shares.shape[1]):
-                    shares[n, k] = ONE / (ONE + np.exp(-shares[n, k] - block[4][k]))
+                    shares[n, k] += block[4][k]
+            _tanh(shares.reshape(-1), HALF, HALF)  # the sigmoid
             _monotone(points[axis][part], shares, route.guard, inverse > 0, saved.by_value[stop][part])
 
 
