@@ -99,11 +99,11 @@ scripts:
     command: speed/waiting.py
     timing: true
     trackers: [draft, live, quick, motion-model, cadex-fast, omnimotion-fast]
+  cores: {command: speed/cores.py, trackers: [quick], timing: true, by_name: true}
   first-run: {command: speed/first_run.py demo, timing: true, trackers: [quick, cadex-fast, omnimotion-fast]}
   noise: {command: accuracy/gate.py --noise, by_name: true}
   long-steps: {command: accuracy/long_videos.py steps, trackers: [quick], by_name: true}
   long-replay: {command: accuracy/long_videos.py replay, trackers: [quick], by_name: true}
-  long-cores: {command: accuracy/long_videos.py cores, trackers: [quick], timing: true, by_name: true}
   labels: {command: accuracy/labels.py, trackers: [draft, quick], revision: 2}
   cameras: {command: accuracy/geometry.py paths --colmap, by_name: true}
   camera-variants: {command: accuracy/geometry_sweep.py cameras --seed 2, by_name: true}

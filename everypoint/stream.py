@@ -12,6 +12,7 @@ import numpy as np
 from numpy.typing import ArrayLike
 
 from everypoint.base.host.system import processors
+from everypoint.base.host.threads import thread_limit
 from everypoint.base.numerics.conversion import to_numpy
 from everypoint.config.load import checked
 from everypoint.config.presets import load_preset
@@ -90,7 +91,8 @@ class Stream:
         self._options = checked(StreamOptions, {key: of for key, of in given.items() if of is not None}, "Stream")
         self._has_grid = grid is not None or mask is not None or bool(refill)
         self._mask = np.ones((1, 1), bool) if mask is None else foreground(mask)
-        tracker = _open_tracker(preset, options, checked_device(device), min(self._options.threads, processors()))
+        tracker = _open_tracker(preset, options, checked_device(device))
+        self._threads = min(self._options.threads, processors())
         self._tracker = ExposureGuard(tracker, HISTORY_FRAMES)
         self._white = 0.0  # see checked_frame
         self._problems = {""}  # those that need no further warning
@@ -134,7 +136,8 @@ class Stream:
         if self._is_interrupted:
             raise TrackerError("the last step of this stream has failed halfway", cure="start a new stream")
         self._is_interrupted = True  # until the tracker has moved all points
-        self._tracker.step(np.ascontiguousarray(image))
+        with thread_limit(self._threads):
+            self._tracker.step(np.ascontiguousarray(image))
         self._is_interrupted = False
         self._frame += 1
         self._sizes.append(size)
@@ -164,7 +167,8 @@ class Stream:
         if (count := len(self._ids) + len(points)) > MAX_POINTS:
             raise InputError(f"a stream follows at most {MAX_POINTS} points, not {count}", cure="remove some")
         if len(points):
-            self._tracker.add(raster_to_index(scale_raster(points, size, self._sizes[-1])), ago)
+            with thread_limit(self._threads):
+                self._tracker.add(raster_to_index(scale_raster(points, size, self._sizes[-1])), ago)
         ids = np.arange(self._next_id, self._next_id + len(points), dtype=np.int64)
         self._next_id += len(ids)
         self._ids = np.append(self._ids, ids)
@@ -217,12 +221,12 @@ class Stream:
         self.add(empty[np.linspace(0, len(empty) - 1, min(capacity, len(empty))).astype(int)])
 
 
-def _open_tracker(name: str, options: Mapping[str, Any] | None, device: str, threads: int) -> CausalTracker:
+def _open_tracker(name: str, options: Mapping[str, Any] | None, device: str) -> CausalTracker:
     preset = load_preset(name, {name: options} if options else None, "Stream")
     if not preset.is_causal:
         raise ConfigError(f"the preset {name} cannot track a stream", cure="use live, or a stateful plug-in")
     where = torch_device(device) if preset.uses_torch else "cpu"
-    return importlib.import_module(preset.implementation).open_causal(preset, where, HISTORY_FRAMES, threads)
+    return importlib.import_module(preset.implementation).open_causal(preset, where, HISTORY_FRAMES)
 
 
 def _checked_size(image: np.ndarray) -> tuple[int, int]:

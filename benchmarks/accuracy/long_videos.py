@@ -1,23 +1,19 @@
-"""What the sweep of ``quick`` costs in accuracy, memory and time. Each command prints one table.
+"""What the sweep of ``quick`` costs in accuracy and memory. Each command prints one table.
 
 python benchmarks/accuracy/long_videos.py steps     # clips that are one step, forced into several
 python benchmarks/accuracy/long_videos.py replay    # the kitchen, forwards and backwards for 10,000 frames
-python benchmarks/accuracy/long_videos.py cores     # one core against two
 """
 
 from __future__ import annotations
 
 import argparse
-import os
 import subprocess
 import tempfile
-import time
 from dataclasses import replace
 from pathlib import Path
 from unittest import mock
 
 import numpy as np
-import torch
 from imageio_ffmpeg import get_ffmpeg_exe
 
 import everypoint
@@ -33,8 +29,6 @@ from everypoint.data.video.writing.encode import write_mp4
 
 SHORT_CLIPS = {"whole": ["india", "camel", "bmx-trees"], "robots": ["stack-0", "wrist-0"], "long": ["box"]}
 PASSES, EVERY_POINT = 10, 3
-TIMED_FRAMES = 560
-TIMED_POINTS = [(0, x, y) for x in range(20, 640, 40) for y in range(15, 480, 30)]
 SETTINGS = {"device": "cpu", "on_cut": "ignore"}
 
 Table = tuple[list[str], list[list[str]]]
@@ -96,24 +90,9 @@ def replay() -> Table:
     return ["pass", *map(str, range(1, PASSES + 1))], rows
 
 
-def cores() -> Table:
-    """The seconds for a grid in the first frames of the kitchen, with the process bound to one core and to two."""
-    video, available, seconds, tracks = clip_of("long", "kitchen")[0], sorted(os.sched_getaffinity(0)), [], []
-    everypoint.track(video, grid=4, max_frames=6, **SETTINGS)  # loads the weights and the compiled loops
-    for count in (1, 2):
-        os.sched_setaffinity(0, available[:count])
-        torch.set_num_threads(count)
-        with mock.patch("everypoint.pipeline.clip.clip.processors", lambda count=count: count):
-            began = time.perf_counter()
-            tracks.append(everypoint.track(video, TIMED_POINTS, max_frames=TIMED_FRAMES, **SETTINGS).xy)
-            seconds.append(time.perf_counter() - began)
-    row = tracks[0].shape[1], *map(round, seconds), f"{seconds[0] / seconds[1]:.2f}", np.array_equal(*tracks)
-    return ["points", "one core, s", "two cores, s", "ratio", "equal tracks"], [list(map(str, row))]
-
-
 def main() -> None:
     """Print a table."""
-    commands = {command.__name__: command for command in (steps, replay, cores)}
+    commands = {command.__name__: command for command in (steps, replay)}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("command", choices=list(commands))
     command = commands[parser.parse_args().command]

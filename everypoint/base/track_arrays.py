@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
@@ -67,6 +68,15 @@ def concatenate_tracks(parts: Iterable[TrackArrays | TracksWithError]) -> Tracks
 def batches(count: int, most: int) -> list[slice]:
     """Slices of so many rows, with at ``most`` so many in each."""
     return [slice(first, first + most) for first in range(0, count, most)]
+
+
+def even_batches(count: int, most: int) -> list[slice]:
+    """As many :func:`batches`, but of nearly equal sizes, so that threads finish together.
+
+    >>> even_batches(10, 8)
+    [slice(0, 5, None), slice(5, 10, None)]
+    """
+    return batches(count, math.ceil(count / math.ceil(count / most))) if count else []
 
 
 def rows_of(chosen: np.ndarray, most: int) -> list[np.ndarray]:

@@ -19,7 +19,7 @@ class Estimates(NamedTuple):
 class CausalTracker(Protocol):
     """Follows points through frames that arrive one at a time. Its caller validates all arguments.
 
-    The ``implementation`` of a causal preset has a function ``open_causal(preset, device, history, threads)`` that
+    The ``implementation`` of a causal preset has a function ``open_causal(preset, device, history)`` that
     returns one. ``history`` is the number of frames before the newest in which points may still start.
     """
 

@@ -58,7 +58,6 @@ class ClipTracker:
         name: of the preset.
         seed: noted in the tracks.
         device: where networks and models run.
-        threads: of the flows that are computed here.
         unfinished: folder in which the tracks of a long video are kept until all is done, so that another process can
             continue; None: nowhere.
         keep: how many steps of a long video stay in memory, with all that is prepared of them, for further calls.
@@ -73,15 +72,14 @@ class ClipTracker:
         *,
         seed: int = 0,
         device: torch.device | str = "cpu",
-        threads: int = 1,
         unfinished: Path | None = None,
         keep: int = 0,
     ) -> None:
         inputs = replace(inputs, frames=bridged(inputs.frames, meta.interruptions))
         self.meta, self.preset, self.name = meta, preset, name
         self._size, self._seed, self._unfinished, self._keep = preset.tracked_size(meta.size), seed, unfinished, keep
-        self._inputs = replace(inputs, threads=threads, original_size=meta.original_size, cuts=tuple(meta.cuts))
-        self.device, self.threads = device, threads
+        self._inputs = replace(inputs, original_size=meta.original_size, cuts=tuple(meta.cuts))
+        self.device = device
         self._edits, self._excerpt = EditCache(), dict[range, "ClipTracker"]()  # the latest, for further corrections
         self._groups = weakref.WeakValueDictionary[bytes, Group]()  # by query, while a result of `grow` uses them
 
@@ -113,7 +111,6 @@ class ClipTracker:
             self.name,
             seed=self._seed,
             device=self.device,
-            threads=self.threads,
             unfinished=self._unfinished,
             keep=self._keep,
         )
@@ -186,7 +183,6 @@ class ClipTracker:
             self.name,
             seed=self._seed,
             device=self.device,
-            threads=self.threads,
             unfinished=self._unfinished and self._unfinished / f"from-{frames.start}",
             keep=keep,
         )

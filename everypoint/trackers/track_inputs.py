@@ -31,7 +31,6 @@ class TrackInputs:
     features: np.ndarray | None = None  # float16 [T, h, w, C]
     model: Any = None  # the path of a file, or a motion model that is loaded
     originals: Originals | None = None  # reads the frames at the video's own size, if they were shrunk
-    threads: int = 1
     original_size: tuple[int, int] | None = None  # (H, W)
     labels: Labels | None = None  # of objects
     cuts: tuple[int, ...] = ()  # the frames with which shots begin

@@ -111,7 +111,7 @@ def _of_dense(clip: ClipTracker, start: int, frames: range) -> Window:
     first, size = min(start, frames[-1]), clip.meta.size
     images = clip.frames[first : first + len(frames) + 1]
     meta = replace(clip.meta, frames=len(images), interruptions=[], original_height=size[0], original_width=size[1])
-    tracker = ClipTracker(TrackInputs(images), meta, clip.preset, clip.name, device=clip.device, threads=clip.threads)
+    tracker = ClipTracker(TrackInputs(images), meta, clip.preset, clip.name, device=clip.device)
     dense = tracker.dense(start - first)
     cells = dense.visible.shape[1], dense.visible.shape[2]
     centres, scale = cell_centres(cells, cells).numpy() + 0.5, np.float32(np.divide(cells, size)[::-1])

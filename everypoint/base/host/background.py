@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import threading
+import operator
 from collections.abc import Callable, Hashable
-from concurrent.futures import Future, ThreadPoolExecutor, wait
 from typing import Generic, TypeVar
 
-from everypoint.base.host import progress
+from everypoint.base.host.threads import TaskGroup, thread_count
 
 Result = TypeVar("Result")
 
@@ -17,22 +16,19 @@ class ReadAhead(Generic[Result]):
 
     def __init__(self) -> None:
         self._key: Hashable = None
-        self._job: Future[Result] | None = None
-        self._cancelled = threading.Event()
+        self._job: TaskGroup[Callable[[], Result], Result] | None = None
 
     def start(self, key: Hashable, work: Callable[[], Result]) -> None:
         """Begin to compute the result for a key, in place of any other."""
         self.cancel()
-        self._key, self._cancelled = key, threading.Event()
-        pool = ThreadPoolExecutor(1, "read-ahead")
-        self._job = pool.submit(progress.in_background(self._cancelled)(work))
-        pool.shutdown(wait=False)
+        self._key, self._job = key, TaskGroup(operator.call, max(2, thread_count()))
+        self._job.submit(work)
 
     def take(self, key: Hashable, work: Callable[[], Result]) -> Result:
         """The result for a key: that of the job, or else of the ``work``, which never runs beside a job."""
         try:
             if self._job is not None and self._key == key:
-                return self._job.result()
+                return self._job.next_result()
         finally:
             self.cancel()
         return work()
@@ -40,6 +36,5 @@ class ReadAhead(Generic[Result]):
     def cancel(self) -> None:
         """End the job, and drop its result or error."""
         if self._job is not None:
-            self._cancelled.set()
-            wait([self._job])
+            self._job.close()
             self._job = None

@@ -9,11 +9,12 @@ from __future__ import annotations
 import contextlib
 import contextvars
 import functools
+import operator
 import os
 import sys
 import threading
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sized
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from queue import SimpleQueue
 from typing import Any, Generic, TypeVar
@@ -23,6 +24,7 @@ from everypoint.base.host.system import processors
 
 Item = TypeVar("Item")
 Result = TypeVar("Result")
+Other = TypeVar("Other")
 
 _limit = contextvars.ContextVar("threads", default=0)
 _inboxes = contextvars.ContextVar[tuple[SimpleQueue[Any], ...]]("inboxes of the enclosing calls", default=())
@@ -65,19 +67,45 @@ def in_threads(
     [1, 2, 3]
     """
     threads = threads or thread_count()
-    if threads == 1:
+    if threads == 1 or (isinstance(items, Sized) and len(items) == 1):
         for item in items:
-            with thread_limit(1), torch_on_one_thread():
+            with thread_limit(threads), torch_on_one_thread():
                 result = work(item)
             yield result
         return
-    with contextlib.closing(_Call(work, threads)) as call:
+    with contextlib.closing(TaskGroup(work, threads)) as call:
         for item in items:
             call.submit(item)
             if len(call.pending) >= (ahead or 4 * threads):
                 yield call.next_result()
         while call.pending:
             yield call.next_result()
+
+
+def for_each(work: Callable[[Item], object], items: Iterable[Item]) -> None:
+    """:func:`in_threads` for work that writes its own results."""
+    deque(in_threads(work, items), maxlen=0)
+
+
+def together(own: Callable[[], Result], other: Callable[[], Other]) -> tuple[Result, Other]:
+    """Call two independent functions at once. The first stays on the caller's thread, with its progress and modes.
+
+    >>> together(lambda: 1, lambda: "two")
+    (1, 'two')
+    """
+    if thread_count() == 1:
+        first = own()
+        with torch_on_one_thread():
+            return first, other()
+    with contextlib.closing(TaskGroup[Callable[[], Other], Other](operator.call, thread_count())) as group:
+        group.submit(other)
+        return own(), group.next_result()
+
+
+def per_thread(create: Callable[[], Result]) -> Callable[[], Result]:
+    """A function that gives each thread an object of its own, such as a workspace. All are freed with the function."""
+    of_thread = functools.cache(lambda _: create())
+    return lambda: of_thread(threading.get_ident())
 
 
 @contextlib.contextmanager
@@ -128,8 +156,8 @@ class _Task:
                     raise
 
 
-class _Call(Generic[Item, Result]):
-    """The unfinished items of one call of :func:`in_threads`.
+class TaskGroup(Generic[Item, Result]):
+    """Items that the pool computes for one caller, with two or more ``threads``. The caller must close it.
 
     While the caller waits, it runs the tasks in its inbox: its own, and those of the calls within them. So a full pool
     cannot block it, and it never runs unrelated work that might need a lock which it holds.
@@ -142,6 +170,7 @@ class _Call(Generic[Item, Result]):
         self._inboxes = *_inboxes.get(), self._inbox
 
     def submit(self, item: Item) -> None:
+        """Queue one more item."""
         self.pending.append(future := Future[Result]())
         task = _Task(functools.partial(contextvars.copy_context().run, self._compute, item), future)
         future.add_done_callback(lambda _: self._inbox.put(task))  # wakes the caller
@@ -150,6 +179,7 @@ class _Call(Generic[Item, Result]):
         _workers(self._threads - 1, os.getpid()).submit(task.run)
 
     def next_result(self) -> Result:
+        """Wait for the oldest item."""
         with torch_on_one_thread():
             while not self.pending[0].done():
                 self._inbox.get().run()

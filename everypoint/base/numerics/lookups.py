@@ -7,7 +7,18 @@ from typing import Any
 import numpy as np
 
 from everypoint.base.numerics.compiled import compiled, inlined
-from everypoint.base.numerics.vectors import LANES, floor, gather_colours, larger, load, rounded, smaller, store
+from everypoint.base.numerics.vectors import (
+    LANES,
+    WIDE_LANES,
+    floor,
+    gather_colours,
+    larger,
+    load,
+    load_wide,
+    rounded,
+    smaller,
+    store,
+)
 
 ONE = np.float32(1)
 
@@ -16,13 +27,14 @@ def per_point(number: int | np.ndarray, xy: np.ndarray) -> tuple[np.ndarray, np.
     """Convert to int64 [N] and contiguous float32 [N, 2], so that a loop is compiled for only one signature."""
     numbers = np.empty(len(xy), np.int64)
     numbers[:] = number
-    return numbers, np.require(xy, np.float32, ["C", "W", "E"])
+    points = np.ascontiguousarray(xy, np.float32)
+    return numbers, points if points.flags.writeable else points.copy()
 
 
 def readable(array: np.ndarray) -> np.ndarray:
     """A read-only view: arrays in memory and mapped ones then share a compiled loop."""
     view = np.asarray(array).view()
-    view.flags.writeable = False
+    view.setflags(write=False)
     return view
 
 
@@ -115,8 +127,9 @@ def squares_at(images: np.ndarray, t: np.ndarray, xy: np.ndarray, radius: int, o
 def packed(image: np.ndarray) -> tuple[np.ndarray, int, int]:
     """A frame uint8 [H, W, 3] for :func:`colours_at`, with at least two pixels per side; also its height and width."""
     height, width = image.shape[:2]
-    extended = np.broadcast_to(image, (max(height, 2), max(width, 2), 3))
-    return readable(np.ascontiguousarray(extended, np.uint8)), height, width
+    if image.shape != (shape := (max(height, 2), max(width, 2), 3)):
+        image = np.broadcast_to(image, shape)
+    return readable(np.ascontiguousarray(image, np.uint8)), height, width
 
 
 @compiled
@@ -128,19 +141,29 @@ def colours_at(image: tuple, warp: np.ndarray, offsets: np.ndarray, mix: np.ndar
     pixels, count = image[0], offsets.shape[1]
     if count < LANES:
         raise ValueError("the offsets must fill a vector")
-    for start in range(0, count, LANES):
-        p = min(start, count - LANES)
-        u, v = load(offsets, p), load(offsets, count + p)
-        x, y = warp[0, 0] * u + warp[0, 1] * v + warp[0, 2], warp[1, 0] * u + warp[1, 1] * v + warp[1, 2]
-        red, green, blue = pixels_at(pixels, x, y)
-        red, green, blue = rounded(red), rounded(green), rounded(blue)
-        for k in range(3):
-            store(out, k * count + p, mix[k, 0] * red + mix[k, 1] * green + mix[k, 2] * blue)
+    if count < WIDE_LANES:
+        for p in (0, count - LANES):
+            _write_colours(pixels, warp, load(offsets, p), load(offsets, count + p), mix, out, p)
+    else:
+        for start in range(0, count, WIDE_LANES):
+            p = min(start, count - WIDE_LANES)
+            _write_colours(pixels, warp, load_wide(offsets, p), load_wide(offsets, count + p), mix, out, p)
+
+
+@inlined
+def _write_colours(
+    pixels: np.ndarray, warp: np.ndarray, u: Any, v: Any, mix: np.ndarray, out: np.ndarray, first: int
+) -> None:
+    x, y = warp[0, 0] * u + warp[0, 1] * v + warp[0, 2], warp[1, 0] * u + warp[1, 1] * v + warp[1, 2]
+    red, green, blue = pixels_at(pixels, x, y)
+    red, green, blue = rounded(red), rounded(green), rounded(blue)
+    for k in range(3):
+        store(out, k * out.shape[1] + first, mix[k, 0] * red + mix[k, 1] * green + mix[k, 2] * blue)
 
 
 @inlined
 def pixels_at(pixels: np.ndarray, x: Any, y: Any) -> tuple[Any, Any, Any]:
-    """The red, green and blue of a :func:`packed` frame's pixels at eight points. All are vectors."""
+    """The red, green and blue of a :func:`packed` frame's pixels at some points. All are vectors."""
     last_y, last_x = pixels.shape[0] - 1, pixels.shape[1] - 1
     x, y = smaller(larger(x, 0), last_x), smaller(larger(y, 0), last_y)
     left, top = smaller(floor(x), last_x - 1), smaller(floor(y), last_y - 1)

@@ -6,7 +6,7 @@ import contextlib
 import os
 import platform
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextvars import ContextVar
 from typing import Any, TypeVar
 
@@ -200,8 +200,13 @@ def one_thread(x: Tensor) -> contextlib.AbstractContextManager[None]:
     return torch_on_one_thread() if x.device.type == "cpu" else contextlib.nullcontext()
 
 
+def infer_each(work: Callable[[Item], Result], items: Iterable[Item], device: torch.device | str) -> Iterator[Result]:
+    """Yield ``work(item)`` for every item in order, without gradients. On a CPU, each gets one thread of the pool."""
+    return in_threads(torch.inference_mode()(work), items, None if torch.device(device).type == "cpu" else 1)
+
+
 def side_by_side(work: Callable[[Item], Result], items: Sequence[Item], device: torch.device | str) -> Iterator[Result]:
-    """Yield ``work(item)`` for every item in order, without gradients.
+    """:func:`infer_each` for items that need much memory, of which at most ``AT_ONCE`` are computed at once.
 
     On a CPU the threads of torch share out the items instead of working on one after another. For RAFT's networks and
     two threads that takes a quarter less time.

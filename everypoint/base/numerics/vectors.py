@@ -1,4 +1,4 @@
-"""Vectors of eight float32 for compiled loops, with ``+ - * /`` between them and with numbers.
+"""Vectors of eight or sixteen float32 for compiled loops, with ``+ - * /`` between them and with numbers.
 
 numba leaves a loop scalar if it is as short as a row of a patch, or if it touches many arrays that might overlap.
 LLVM turns these vectors into the instructions that the processor has. Indices count the values of a C-contiguous
@@ -8,7 +8,9 @@ float32 array, and are not checked.
 from __future__ import annotations
 
 import functools
+import math
 import operator
+from collections.abc import Callable
 from typing import Any
 
 import numpy as np
@@ -18,17 +20,22 @@ from numba.core import cgutils
 from numba.extending import intrinsic, lower_builtin, models, register_model, type_callable
 
 LANES, WIDE_LANES = 8, 16
-_FLOATS, _INDICES = ir.VectorType(ir.FloatType(), LANES), ir.VectorType(ir.IntType(32), LANES)
+_FLOATS = ir.VectorType(ir.FloatType(), LANES)
 _intrinsic: Any = intrinsic  # whose functions are called without their first argument
 
 
 def aligned(values: np.ndarray) -> np.ndarray:
     """A contiguous float32 copy that starts at a cache line, so that no wide vector spans two of them."""
-    memory = np.empty(values.size + WIDE_LANES, np.float32)
-    start = -memory.ctypes.data // memory.itemsize % WIDE_LANES
-    copy = memory[start : start + values.size].reshape(values.shape)
+    copy = aligned_array(values.shape, np.empty)
     copy[...] = values
     return copy
+
+
+def aligned_array(shape: tuple[int, ...], allocate: Callable[..., np.ndarray], first: int = 0) -> np.ndarray:
+    """A float32 array from ``np.empty`` or ``np.zeros``, whose value number ``first`` starts a cache line."""
+    memory = allocate(math.prod(shape) + WIDE_LANES, np.float32)
+    start = (-memory.ctypes.data // memory.itemsize - first) % WIDE_LANES
+    return memory[start : start + math.prod(shape)].reshape(shape)
 
 
 class _Vector(types.Type):
@@ -47,9 +54,13 @@ def _floats(lanes: int) -> Any:
     return ir.VectorType(ir.FloatType(), lanes)
 
 
+def _integers(lanes: int) -> Any:
+    return ir.VectorType(ir.IntType(32), lanes)
+
+
 def _broadcast(builder: Any, value: Any, lanes: int = LANES) -> Any:
     first = builder.insert_element(ir.VectorType(value.type, lanes)(None), value, ir.IntType(32)(0))
-    return builder.shuffle_vector(first, first, ir.VectorType(ir.IntType(32), lanes)(None))
+    return builder.shuffle_vector(first, first, _integers(lanes)(None))
 
 
 def _pointer(context: Any, builder: Any, signature: Any, values: Any, lanes: int = LANES) -> Any:
@@ -103,7 +114,7 @@ def load(_: Any, array: Any, index: Any) -> Any:
 
 @_intrinsic
 def load_wide(_: Any, array: Any, index: Any) -> Any:
-    """Sixteen values, which fill a register of AVX-512. They allow only arithmetic and :func:`store`."""
+    """Sixteen values, which fill a register of AVX-512. They do not allow :func:`total`."""
 
     def lower(context: Any, builder: Any, signature: Any, values: Any) -> Any:
         return builder.load(_pointer(context, builder, signature, values, WIDE_LANES), align=4)
@@ -125,10 +136,10 @@ def _of_llvm(name: str) -> Any:
     """Wrap LLVM's unary intrinsic ``name`` for vectors."""
 
     def lower(context: Any, builder: Any, signature: Any, values: Any) -> Any:
-        kind = ir.FunctionType(_FLOATS, [_FLOATS])
-        return builder.call(cgutils.get_or_insert_function(builder.module, kind, f"llvm.{name}.v8f32"), values)
+        kind, lanes = ir.FunctionType(values[0].type, [values[0].type]), values[0].type.count
+        return builder.call(cgutils.get_or_insert_function(builder.module, kind, f"llvm.{name}.v{lanes}f32"), values)
 
-    return _intrinsic(lambda _, vector: (_VECTOR(_VECTOR), lower))
+    return _intrinsic(lambda _, vector: (vector(vector), lower))
 
 
 root, floor, rounded, magnitude = map(_of_llvm, ("sqrt", "floor", "rint", "fabs"))
@@ -141,7 +152,8 @@ def total(_: Any, vector: Any) -> Any:
     def lower(context: Any, builder: Any, signature: Any, values: Any) -> Any:
         sums = values[0]
         for half in (4, 2, 1):
-            sums = builder.fadd(sums, builder.shuffle_vector(sums, sums, _INDICES([k ^ half for k in range(LANES)])))
+            swapped = _integers(LANES)([k ^ half for k in range(LANES)])
+            sums = builder.fadd(sums, builder.shuffle_vector(sums, sums, swapped))
         return builder.extract_element(sums, ir.IntType(32)(0))
 
     return types.float32(_VECTOR), lower
@@ -154,9 +166,9 @@ def gather(_: Any, image: Any, x: Any, y: Any) -> Any:
     def lower(context: Any, builder: Any, signature: Any, values: Any) -> Any:
         array = context.make_array(image)(context, builder, values[0])
         pairs = _words(builder, array.data, _pixel_numbers(builder, array, *values[1:]))
-        return cgutils.pack_array(builder, _even_and_odd(builder, builder.bitcast(pairs, _floats(2 * LANES))))
+        return cgutils.pack_array(builder, _even_and_odd(builder, builder.bitcast(pairs, _floats(2 * x.lanes))))
 
-    return types.UniTuple(_VECTOR, 2)(image, _VECTOR, _VECTOR), lower
+    return types.UniTuple(x, 2)(image, x, x), lower
 
 
 @_intrinsic
@@ -168,37 +180,41 @@ def gather_colours(_: Any, image: Any, x: Any, y: Any) -> Any:
 
     def lower(context: Any, builder: Any, signature: Any, values: Any) -> Any:
         array = context.make_array(image)(context, builder, values[0])
-        offsets = builder.mul(_pixel_numbers(builder, array, *values[1:]), _INDICES(3))
+        integers = _integers(x.lanes)
+        offsets = builder.mul(_pixel_numbers(builder, array, *values[1:]), integers(3))
         # A word has two bytes more than two pixels. In the lower row they come first, so that it ends in the image.
         row_bytes = builder.extract_value(array.strides, 0)
         lower_row = builder.gep(array.data, [builder.sub(row_bytes, row_bytes.type(2))])
         quarters = []  # of the 16 bytes of both words, RGBRGB.. and ..RGBRGB
         for start in (array.data, lower_row):
-            words = builder.bitcast(_words(builder, start, offsets), ir.VectorType(ir.IntType(32), 2 * LANES))
+            words = builder.bitcast(_words(builder, start, offsets), _integers(2 * x.lanes))
             quarters += _even_and_odd(builder, words)
 
         def level(byte: int) -> Any:
-            shifted = builder.lshr(quarters[byte // 4], _INDICES(8 * (byte % 4)))
-            return builder.sitofp(builder.and_(shifted, _INDICES(255)), _FLOATS)
+            shifted = builder.lshr(quarters[byte // 4], integers(8 * (byte % 4)))
+            return builder.sitofp(builder.and_(shifted, integers(255)), _floats(x.lanes))
 
         channels = [[level(first_byte + channel) for first_byte in (0, 3, 10, 13)] for channel in range(3)]
         return cgutils.pack_array(builder, [cgutils.pack_array(builder, corners) for corners in channels])
 
-    return types.UniTuple(types.UniTuple(_VECTOR, 4), 3)(image, _VECTOR, _VECTOR), lower
+    return types.UniTuple(types.UniTuple(x, 4), 3)(image, x, x), lower
 
 
 def _pixel_numbers(builder: Any, image: Any, x: Any, y: Any) -> Any:
     width = builder.trunc(builder.extract_value(image.shape, 1), ir.IntType(32))
-    columns, rows = (builder.fptosi(of, _INDICES) for of in (x, y))
-    return builder.add(builder.mul(rows, _broadcast(builder, width)), columns)
+    columns, rows = (builder.fptosi(of, _integers(x.type.count)) for of in (x, y))
+    return builder.add(builder.mul(rows, _broadcast(builder, width, x.type.count)), columns)
 
 
 def _words(builder: Any, data: Any, indices: Any) -> Any:
-    """Load 64 bits at each index. The processor's own gather instruction is slower on many machines."""
-    words = ir.VectorType(ir.IntType(64), LANES)(None)
-    for lane in map(ir.IntType(32), range(LANES)):
+    """Load 64 bits at each index. The processor's own gather instruction is slower on many machines.
+
+    They are loaded as doubles, since LLVM would pass integers through the general registers.
+    """
+    words = ir.VectorType(ir.DoubleType(), indices.type.count)(None)
+    for lane in map(ir.IntType(32), range(indices.type.count)):
         first = builder.gep(data, [builder.zext(builder.extract_element(indices, lane), ir.IntType(64))])
-        word = builder.load(builder.bitcast(first, ir.IntType(64).as_pointer()), align=1)
+        word = builder.load(builder.bitcast(first, ir.DoubleType().as_pointer()), align=1)
         words = builder.insert_element(words, word, lane)
     return words
 
@@ -212,10 +228,10 @@ def store_apart(_: Any, array: Any, even: Any, odd: Any, vector: Any) -> Any:
             pointer = _pointer(context, builder, signature, (values[0], index))
             builder.store(half, builder.bitcast(pointer, half.type.as_pointer()), align=4)
 
-    return types.none(array, types.intp, types.intp, _VECTOR), lower
+    return types.none(array, types.intp, types.intp, vector), lower
 
 
 def _even_and_odd(builder: Any, vector: Any) -> list[Any]:
     lanes = list(range(vector.type.count))
-    indices = ir.VectorType(ir.IntType(32), len(lanes) // 2)
+    indices = _integers(len(lanes) // 2)
     return [builder.shuffle_vector(vector, vector, indices(lanes[k::2])) for k in (0, 1)]

@@ -12,6 +12,7 @@ import numpy as np
 import torch
 import torch.nn.functional as F
 
+from everypoint.base.host.threads import for_each, in_threads
 from everypoint.base.numerics.reproducible import one_thread
 
 CHANNELS = 32  # more do not check tracks any better
@@ -45,7 +46,7 @@ class Projection(NamedTuple):
 def compact(features: np.ndarray) -> np.ndarray:
     """Features int8 [T, h, w, CHANNELS] of length ``LENGTH``, from maps [T, h, w, C]."""
     found, projection = np.zeros((*features.shape[:3], CHANNELS), np.int8), Projection.fitted(features, CHANNELS, 0.25)
-    for t, reduced in enumerate(map(projection.of, features)):
+    for t, reduced in enumerate(in_threads(projection.of, features)):
         found[t, ..., : reduced.shape[-1]] = (LENGTH * reduced).round().numpy()
     return found
 
@@ -54,8 +55,7 @@ def whitened(features: np.ndarray, projection: Projection | None = None) -> np.n
     """Unit features float16 [T, h, w, MATCHED] from maps [T, h, w, C]. By default, they are whitened in full."""
     projection = projection or Projection.fitted(features)
     found = np.empty((*features.shape[:3], projection.basis.shape[1]), np.float16)
-    for t, maps in enumerate(features):
-        found[t] = projection.of(maps).half().numpy()
+    for_each(lambda t: np.copyto(found[t], projection.of(features[t]).half().numpy()), range(len(features)))
     return found
 
 

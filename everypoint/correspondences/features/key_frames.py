@@ -12,6 +12,7 @@ import numpy as np
 
 from everypoint.base.artifacts.long_tracks import LongTracks
 from everypoint.base.host.progress import Progress
+from everypoint.base.host.threads import in_threads
 from everypoint.config.tracking.semantic import DEFAULT_WEIGHTS, SemanticOptions, without_weights
 from everypoint.correspondences.features.cache import FeatureCache
 from everypoint.correspondences.features.zoom import Grid, grid_for, own_motion
@@ -148,28 +149,25 @@ class LiveKeyFrames(KeyFrames):
         return *(self._names[t] for t in self.times[[key, *around]]), around.stop == len(self.times)
 
     def _encode(self, network: Network, missing: list[int]) -> list[KeyFrame]:
-        from everypoint.base.numerics.reproducible import AT_ONCE, side_by_side  # torch is needed for networks only
+        from everypoint.base.numerics.reproducible import infer_each  # torch is needed for networks only
 
         encoded: list[KeyFrame] = []
         with Progress(len(missing), "search for lost points", unit="frames") as progress:
-            for first in range(0, len(missing), AT_ONCE):
-                some = missing[first : first + AT_ONCE]
-                self._measure_motion({k for key in some for k in self._around(key)})
-                images = [(key, self._images[int(self.times[key])]) for key in some]
-                encoded += side_by_side(lambda given: self._encoded(network, *given), images, self._device)
-                progress.advance(len(some))
+            self._measure_motion({k for key in missing for k in self._around(key)})
+            images = ((key, self._images[int(self.times[key])]) for key in missing)
+            for frame in infer_each(lambda given: self._encoded(network, *given), images, self._device):
+                encoded.append(frame)
+                progress.advance()
         return encoded
 
     def _around(self, key: int) -> range:
         return range(len(self.times))[max(key - SMOOTH_KEYS, 0) : key + SMOOTH_KEYS + 1]
 
     def _measure_motion(self, keys: set[int]) -> None:
-        from everypoint.base.numerics.reproducible import side_by_side
-
         unknown = sorted(keys - self._motion.keys())
         times = self.times[unknown].tolist()
-        pairs = [(self._images[t], self._images[t + 1 if t < self.times[-1] else t - 1]) for t in times]
-        self._motion.update(zip(unknown, side_by_side(lambda pair: own_motion(*pair), pairs, "cpu"), strict=True))
+        pairs = ((self._images[t], self._images[t + 1 if t < self.times[-1] else t - 1]) for t in times)
+        self._motion.update(zip(unknown, in_threads(lambda pair: own_motion(*pair), pairs), strict=True))
 
     def _encoded(self, network: Network, key: int, image: np.ndarray) -> KeyFrame:
         lasting = np.mean([self._motion[k] for k in self._around(key)], axis=0) ** 2

@@ -70,7 +70,8 @@ class FlowCache:
         if number >= self.staying:
             self._first[number] = self._free_in_ring(length)
         self._nodes[self._first[number] :][:length] = np.ascontiguousarray(flow.steps).view(np.int32).ravel()
-        self._held[number], self._unit[number] = True, flow.unit
+        self._unit[number] = flow.unit
+        self._held[number] = True  # last, since other threads may then read it
 
     def _free_in_ring(self, length: int) -> int:
         """Where the next passing flow of so many vectors begins; what it replaces is dropped."""

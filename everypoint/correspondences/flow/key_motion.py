@@ -15,7 +15,7 @@ from typing import NamedTuple
 import cv2
 import numpy as np
 
-from everypoint.base.host.threads import in_threads
+from everypoint.base.host.threads import in_threads, per_thread, thread_count
 from everypoint.base.numerics import bilinear
 from everypoint.correspondences.flow.coarse import CoarseFlow, pack, scaled
 from everypoint.correspondences.flow.compiled_dis import CompiledDis
@@ -89,11 +89,11 @@ class KeyMotion:
         ends = {t for interval in self._touching(frames) for t in (interval.first, interval.last)}
         return np.array(sorted(ends.intersection(frames)), int)
 
-    def scan(self, threads: int) -> Iterator[np.ndarray]:
+    def scan(self) -> Iterator[np.ndarray]:
         """Yield the :meth:`times` of the whole video, ``BLOCK_FRAMES`` at a time."""
         frames = range(self._frames)
         blocks = [frames[first : first + BLOCK_FRAMES] for first in frames[::BLOCK_FRAMES]]
-        return in_threads(self.times, blocks, threads)
+        return in_threads(self.times, blocks)
 
     def intervals(self, frames: range) -> list[Interval]:
         """The intervals that have some of these frames between their key frames."""
@@ -120,14 +120,22 @@ def _scan_block(
     size, start = (images.shape[1], images.shape[2]), number * BLOCK_FRAMES
     with reading:  # so that threads do not make a decoder jump between their blocks
         greys = [half_size_luma(images[t]) for t in range(start, min(start + BLOCK_FRAMES + 1, len(images)))]
-    search, intervals, key = CompiledDis(*LEAN, SMOOTHNESS_NEAR), [], 0
+    search, end = per_thread(lambda: CompiledDis(*LEAN, SMOOTHNESS_NEAR)), len(greys) - 1
     span = min(MAX_SPAN_FRAMES, max(MAX_GAP_FRAMES, len(images) // 4))  # a frozen clip needs several key frames too
-    while key < len(greys) - 1:
+
+    def interval_from(key: int) -> Interval:
         last = key + span if chosen is None else chosen[chosen > start + key][0] - start
-        intervals.append(_next_interval(search, greys[key : last + 1], start + key, size, chosen is None, sparse))
-        key = intervals[-1].last - start
-    if chosen is None and len(intervals) > MAX_KEY_SHARE * key:
-        return [Interval(start + t, [], np.array([0, 1], np.float32), size) for t in range(key)]
+        return _next_interval(search(), greys[key : last + 1], start + key, size, chosen is None, sparse)
+
+    intervals, key, streak, tried = list[Interval](), 0, 0, dict[int, Interval]()
+    while key < end:
+        if key not in tried:  # after a streak of successive key frames, idle threads assume that it continues
+            keys = range(key, end)[: max(1, min(streak, thread_count()))]
+            tried = dict(zip(keys, in_threads(interval_from, keys), strict=True))
+        intervals.append(interval := tried[key])
+        key, streak = interval.last - start, 0 if interval.flows else streak + 1
+        if chosen is None and len(intervals) > MAX_KEY_SHARE * end:
+            return [Interval(start + t, [], np.array([0, 1], np.float32), size) for t in range(end)]
     return intervals
 
 

@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from itertools import groupby
 
 import cv2
 import numpy as np
 
 from everypoint.base.host.progress import Progress
+from everypoint.base.host.threads import in_threads, per_thread
+from everypoint.base.track_arrays import batches
 from everypoint.config.cost import HELD_MB
 from everypoint.config.flow import FlowMethod
 from everypoint.correspondences.flow.base import CoarseFlows, FlowSession
 from everypoint.correspondences.flow.coarse import CoarseFlow, pack, unpack
 from everypoint.correspondences.flow.flow_cache import FlowCache
 from everypoint.errors import ArtifactError
+
+PAIRS_AT_ONCE = 4  # of one thread; successive ones share their grey images
 
 
 def _gap(pair: tuple[int, int]) -> int:
@@ -45,6 +49,8 @@ def _open_session(frames: np.ndarray, options: FlowMethod) -> CoarseFlows:
 class LiveFlows:
     """The flows of one video, read like those of :class:`everypoint.base.artifacts.flows.FlowStore`.
 
+    Several threads may read them. They take turns for the flows that do not stay in memory.
+
     Args:
         frames: uint8 [T, H, W, 3] RGB, may be memory-mapped.
         options: of a cheap method.
@@ -64,7 +70,7 @@ class LiveFlows:
         self.frames = len(frames)
         self.computed = 0  # flows, also those computed again
         self._frames, self.options = frames, options
-        self._session = _open_session(frames, options)
+        self._session, self._lock = _open_session(frames, options), threading.Lock()
         pairs = [(i, j) for i, targets in plan.items() for j in targets]
         self._pairs = sorted(pairs, key=lambda pair: (_gap(pair), pair))
         self._number = {pair: number for number, pair in enumerate(self._pairs)}
@@ -82,7 +88,8 @@ class LiveFlows:
 
     def field(self, source: int, target: int) -> np.ndarray:
         """Flow [h, w, 2] float32 in pixels of the frame, on the grid of its search."""
-        return unpack(self._coarse(source, target))
+        with self._lock:
+            return unpack(self._coarse(source, target))
 
     def sample(self, source: int | np.ndarray, target: int | np.ndarray, xy: np.ndarray) -> np.ndarray:
         """Flow float32 [N, 2] in pixels at index points [N, 2], bilinear on the grid of its search, edges extended.
@@ -92,10 +99,13 @@ class LiveFlows:
         if not len(xy):
             return np.zeros((0, 2), np.float32)
         number = self._numbers(source, target)
-        held = self.held.has(number)
-        if held.all():
+        if number.max() < self.held.staying and self.held.has(number).all():
             return self.held.sample(number, xy)
-        number, held = (np.broadcast_to(of, len(xy)) for of in (number, held))
+        with self._lock:
+            return self._compute_and_sample(np.broadcast_to(number, len(xy)), xy)
+
+    def _compute_and_sample(self, number: np.ndarray, xy: np.ndarray) -> np.ndarray:
+        held = self.held.has(number)
         found = np.empty((len(xy), 2), np.float32)
         found[held] = self.held.sample(number[held], xy[held])
         for missing in np.unique(number[~held]):  # read at once: the next one may take its place in memory
@@ -106,6 +116,8 @@ class LiveFlows:
 
     def _numbers(self, source: int | np.ndarray, target: int | np.ndarray) -> np.ndarray:
         """The numbers of some pairs, of the shape of ``source`` and ``target``."""
+        if isinstance(source, int) and isinstance(target, int) and self.has(source, target):
+            return np.array([self._number[source, target]])  # a tenth of the time
         source, target = np.atleast_1d(source, target)
         outside = (np.minimum(source, target) < 0) | (np.maximum(source, target) >= self.frames)
         number = -outside.astype(int) if outside.any() else self._table[source, self._column[target - source]]
@@ -123,22 +135,22 @@ class LiveFlows:
 
     @property
     def is_complete(self) -> bool:
-        """Whether all flows are in memory, so that several threads may read them."""
+        """Whether all flows are in memory, so that no thread has to wait for one."""
         return bool(self.held.has(np.arange(len(self._pairs))).all())
 
-    def prepare(self, threads: int) -> None:
-        """Compute the flows that stay in memory, on several threads."""
+    def prepare(self, threads: int | None = None) -> None:
+        """Compute the flows that stay in memory, on the thread pool."""
         missing = np.flatnonzero(~self.held.has(np.arange(self.held.staying)))
         pairs = [self._pairs[number] for number in missing]
-        sessions = [_open_session(self._frames, self.options) for _ in range(threads)]  # a search serves one thread
-        with ThreadPoolExecutor(threads) as pool, Progress(len(pairs), "flows", unit="pairs") as progress:
-            for _, same in groupby(pairs, key=_gap):  # longer flows start from shorter ones
-                waiting = list(same)
-                for some in (waiting[first : first + 16 * threads] for first in range(0, len(waiting), 16 * threads)):
-                    parts = [some[worker::threads] for worker in range(threads)]
-                    list(pool.map(self._hold_several, sessions, parts))
-                    self.computed += len(some)
-                    progress.advance(len(some))
+        session = per_thread(lambda: _open_session(self._frames, self.options))
+        with Progress(len(pairs), "flows", unit="pairs") as progress:
+            for _, group in groupby(pairs, key=_gap):  # longer flows start from shorter ones
+                same = list(group)
+                parts = [same[some] for some in batches(len(same), PAIRS_AT_ONCE)]
+                done = in_threads(lambda part: self._hold_several(session(), part), parts, threads)
+                for part, _ in zip(parts, done, strict=True):
+                    self.computed += len(part)
+                    progress.advance(len(part))
 
     def _hold_several(self, session: CoarseFlows, pairs: Sequence[tuple[int, int]]) -> None:
         """Compute flows that stay in memory, with a session of its own. Other threads read only shorter ones."""

@@ -9,7 +9,19 @@ from __future__ import annotations
 import numpy as np
 
 from everypoint.base.numerics.compiled import compiled, inlined, subroutine
-from everypoint.base.numerics.vectors import LANES, floor, gather, larger, load, root, store, store_apart
+from everypoint.base.numerics.vectors import (
+    LANES,
+    WIDE_LANES,
+    aligned_array,
+    floor,
+    gather,
+    larger,
+    load,
+    root,
+    store,
+    store_apart,
+)
+from everypoint.base.numerics.vectors import load_wide as wide
 from everypoint.correspondences.flow.inverse_search import BORDER
 
 BRIGHTNESS, GRADIENT = 5.0, 10.0  # weights of their constancy
@@ -25,7 +37,8 @@ MEAN, CHANGE, U0, V0, U, V, INSIDE, RIGHT, DOWN, A11, A22, A12, B1, B2, PLANES =
 def workspace(height: int, width: int) -> np.ndarray:
     """Memory [PLANES, 2, n] for any number of refinements of one size."""
     inside = np.pad(np.ones((height, width), bool), ((MARGIN, MARGIN + 2), (MARGIN, MARGIN + 1 - width % 2))).ravel()
-    work = np.zeros((PLANES, 2, 16 * (len(inside) // 32 + 1 | 1)), np.float32)  # planes start in different cache sets
+    length = 16 * (len(inside) // 32 + 1 | 1)  # planes start in different cache sets
+    work = aligned_array((PLANES, 2, length), np.zeros, first=width + 2 * MARGIN | 1)  # where the passes start
     work[INSIDE].T.flat[: len(inside)] = inside
     return work
 
@@ -69,12 +82,12 @@ def _warp(first: np.ndarray, second: np.ndarray, sums: np.ndarray, work: np.ndar
 @subroutine
 def _smoothness(work: np.ndarray, offsets: tuple, start: int, stop: int, alpha: float) -> None:
     plane, _, right, _, down = offsets
-    for k in range(start, stop, LANES):
+    for k in range(start, stop, WIDE_LANES):
         u, v, inside = U * plane + k, V * plane + k, INSIDE * plane + k
-        ux, vx = load(work, u + right) - load(work, u), load(work, v + right) - load(work, v)
-        uy, vy = load(work, u + down) - load(work, u), load(work, v + down) - load(work, v)
-        across, below = load(work, inside + right), load(work, inside + down)
-        weight = alpha * load(work, inside) / root(across * (ux * ux + vx * vx) + below * (uy * uy + vy * vy) + EPSILON)
+        ux, vx = wide(work, u + right) - wide(work, u), wide(work, v + right) - wide(work, v)
+        uy, vy = wide(work, u + down) - wide(work, u), wide(work, v + down) - wide(work, v)
+        across, below = wide(work, inside + right), wide(work, inside + down)
+        weight = alpha * wide(work, inside) / root(across * (ux * ux + vx * vx) + below * (uy * uy + vy * vy) + EPSILON)
         store(work, RIGHT * plane + k, weight * across)
         store(work, DOWN * plane + k, weight * below)
 
@@ -84,25 +97,25 @@ def _system(work: np.ndarray, offsets: tuple, start: int, stop: int) -> None:
     """Linearise the data terms. Differences span two pixels, so those in time are doubled."""
     plane, left, right, up, down = offsets
     row, half = down - up, down - right
-    for k in range(start, stop, LANES):
-        z, twice = CHANGE * plane + k, 2 * load(work, k)
+    for k in range(start, stop, WIDE_LANES):
+        z, twice = CHANGE * plane + k, 2 * wide(work, k)
         x, y, t = (
-            load(work, k + right) - load(work, k + left),
-            load(work, k + down) - load(work, k + up),
-            2 * load(work, z),
+            wide(work, k + right) - wide(work, k + left),
+            wide(work, k + down) - wide(work, k + up),
+            2 * wide(work, z),
         )
-        xx, yy = load(work, k + 1) + load(work, k - 1) - twice, load(work, k + row) + load(work, k - row) - twice
-        xy = load(work, k + half + 1) + load(work, k - half - 1) - load(work, k + half) - load(work, k - half)
-        xt, yt = 2 * (load(work, z + right) - load(work, z + left)), 2 * (load(work, z + down) - load(work, z + up))
-        u, v = load(work, U0 * plane + k), load(work, V0 * plane + k)
-        du, dv = load(work, U * plane + k) - u, load(work, V * plane + k) - v
+        xx, yy = wide(work, k + 1) + wide(work, k - 1) - twice, wide(work, k + row) + wide(work, k - row) - twice
+        xy = wide(work, k + half + 1) + wide(work, k - half - 1) - wide(work, k + half) - wide(work, k - half)
+        xt, yt = 2 * (wide(work, z + right) - wide(work, z + left)), 2 * (wide(work, z + down) - wide(work, z + up))
+        u, v = wide(work, U0 * plane + k), wide(work, V0 * plane + k)
+        du, dv = wide(work, U * plane + k) - u, wide(work, V * plane + k) - v
         w, wx, wy = 1 / (x * x + y * y + FLAT), 1 / (xx * xx + xy * xy + FLAT), 1 / (xy * xy + yy * yy + FLAT)
         e, ex, ey = t + x * du + y * dv, xt + xx * du + xy * dv, yt + xy * du + yy * dv
         robust = GRADIENT / root(wx * ex * ex + wy * ey * ey + EPSILON)
         w, wx, wy = w * BRIGHTNESS / root(w * e * e + EPSILON), wx * robust, wy * robust
         a, c = w * x * x + wx * xx * xx + wy * xy * xy + FLAT, w * y * y + wx * xy * xy + wy * yy * yy + FLAT
         b, across, below = w * x * y + wx * xx * xy + wy * xy * yy, RIGHT * plane + k, DOWN * plane + k
-        around = load(work, across) + load(work, across + left) + load(work, below) + load(work, below + up)
+        around = wide(work, across) + wide(work, across + left) + wide(work, below) + wide(work, below + up)
         store(work, A11 * plane + k, RELAXATION / (a + around))
         store(work, A22 * plane + k, RELAXATION / (c + around))
         store(work, A12 * plane + k, b)
@@ -113,16 +126,27 @@ def _system(work: np.ndarray, offsets: tuple, start: int, stop: int) -> None:
 @subroutine
 def _relax(work: np.ndarray, offsets: tuple, start: int, stop: int) -> None:
     plane, left, right, up, down = offsets
-    for k in range(start, stop, LANES):
-        across, below, other = RIGHT * plane + k, DOWN * plane + k, load(work, V * plane + k)
-        a, b, c, d = load(work, across + left), load(work, across), load(work, below + up), load(work, below)
+    for k in range(start, stop, WIDE_LANES):
+        across, below, other = RIGHT * plane + k, DOWN * plane + k, wide(work, V * plane + k)
+        a, b, c, d = wide(work, across + left), wide(work, across), wide(work, below + up), wide(work, below)
         for axis in range(2):
             at = (U + axis) * plane + k
-            pull = a * load(work, at + left) + b * load(work, at + right) + c * load(work, at + up)
-            pull = pull + d * load(work, at + down) + load(work, (B1 + axis) * plane + k)
-            pull = pull - other * load(work, A12 * plane + k)
-            other = (1 - RELAXATION) * load(work, at) + pull * load(work, (A11 + axis) * plane + k)
+            pull = a * wide(work, at + left) + b * wide(work, at + right) + c * wide(work, at + up)
+            pull = pull + d * wide(work, at + down) + wide(work, (B1 + axis) * plane + k)
+            pull = pull - other * wide(work, A12 * plane + k)
+            other = (1 - RELAXATION) * wide(work, at) + pull * wide(work, (A11 + axis) * plane + k)
             store(work, at, other)
+
+
+@subroutine
+def _read_row(work: np.ndarray, first: int, out: np.ndarray) -> None:
+    """Write the pairs (u, v) of the pixels from the number ``first`` on."""
+    u, v = work[U, first & 1, first >> 1 :], work[V, first & 1, first >> 1 :]
+    next_u, next_v = work[U, ~first & 1, (first + 1) >> 1 :], work[V, ~first & 1, (first + 1) >> 1 :]
+    for x in range(len(out) // 4):
+        out[4 * x], out[4 * x + 1], out[4 * x + 2], out[4 * x + 3] = u[x], v[x], next_u[x], next_v[x]
+    if len(out) % 4:
+        out[-2], out[-1] = u[len(out) // 4], v[len(out) // 4]
 
 
 @compiled
@@ -137,7 +161,7 @@ def refine(
     row, passes = width + 2 * MARGIN | 1, 2 * (2 + SWEEPS)
     for y in range(height + 2 * MARGIN):
         _warp(first, second, sums, work, y, row)
-    block, end = LANES * (row // (2 * LANES) + 1), (height + MARGIN) * row // 2
+    block, end = WIDE_LANES * (row // (2 * WIDE_LANES) + 1), (height + MARGIN) * row // 2
     for front in range(row, end + rounds * passes * block, block):
         for k in range(rounds * passes):
             start, offsets, base = front - k * block, _offsets(work, k % 2, row), k % 2 * work.shape[2]
@@ -150,9 +174,5 @@ def refine(
                 _relax(work, offsets, start, stop)
     flow = np.empty((height, width, 2), np.float32)
     for y in range(height):
-        for odd in range(2):
-            k = (y + MARGIN) * row + odd + MARGIN
-            u, v, out = work[U, k & 1, k >> 1 :], work[V, k & 1, k >> 1 :], flow[y, odd:]
-            for x in range((len(out) + 1) // 2):
-                out[2 * x, 0], out[2 * x, 1] = u[x], v[x]
+        _read_row(work, (y + MARGIN) * row + MARGIN, flow[y].reshape(-1))
     return flow

@@ -84,7 +84,7 @@ class RefinedModelTracker:
         consensus = np.where(has_votes, votes.xy.swapaxes(0, 1), model)
         predictors = [self._likeness(queries, model) | {"model": always}, self._likeness(queries, consensus)]
         start = fused([model, consensus], predictors, self._weights)
-        fits = align_templates(self._inputs.frames, queries, start, self._inputs.threads)
+        fits = align_templates(self._inputs.frames, queries, start)
         misfits = {"misfit": fits.misfit, "misfit at the start": fits.on_track, "deviation": fits.deviation.clip(max=2)}
         misfits = {name: _smoothed(np.log(0.02 + of)) for name, of in misfits.items()}
         template = fits.warp[..., 2]

@@ -44,7 +44,7 @@ class Refinement:
     def _placed(self, proposed: TrackArrays, queries: np.ndarray) -> TracksWithError:
         """Tracks that templates have placed, at the video's own resolution if its frames were shrunk."""
         found = self._joined(queries, proposed._replace(tracks=self._in_its_layer(queries)))
-        fits = align_templates(self._inputs.frames, queries, found.tracks, self._inputs.threads)
+        fits = align_templates(self._inputs.frames, queries, found.tracks)
         near = np.linalg.norm(fits.warp[..., 2] - found.tracks, axis=-1) <= SAME_PX
         placed = near & fits.good
         xy = np.where(placed[..., None], fits.warp[..., 2], averaged(fits, found.tracks))

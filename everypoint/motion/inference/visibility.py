@@ -34,7 +34,7 @@ class VisibilityVote:
 
     def propose(self, queries: np.ndarray, found: TracksWithError, votes: Consensus | None = None) -> Proposal:
         """The model's tracks ``found``, and the candidates that show the selection how far these are off."""
-        fits = align_templates(self._inputs.frames, queries, found.tracks, self._inputs.threads)
+        fits = align_templates(self._inputs.frames, queries, found.tracks)
         return self._selection.propose(queries, found, votes or self._estimator.votes(queries), fits)
 
     def _rated(self, queries: np.ndarray) -> TracksWithError:

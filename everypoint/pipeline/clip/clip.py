@@ -18,7 +18,6 @@ from everypoint.base.artifacts.flows import FlowStore
 from everypoint.base.artifacts.memory import free_memory
 from everypoint.base.artifacts.points import Corrections
 from everypoint.base.artifacts.video import VideoMeta, hashes_conflict
-from everypoint.base.host.threads import thread_count
 from everypoint.base.numerics.modes import default_modes
 from everypoint.base.track_arrays import TracksWithError
 from everypoint.config.applications.measure import Lens
@@ -91,7 +90,6 @@ class Clip:
     preset: Preset = _delegated("preset")
     name: str = _delegated("name")
     device: Any = _delegated("device")
-    threads: int = _delegated("threads")
     preparation: Preparation = _delegated("preparation")
     grows: bool = _delegated("grows")
     grow: Callable[..., Growing] = _delegated("grow")
@@ -158,7 +156,6 @@ class Clip:
             name,
             seed=footage.config.seed,
             device=place,
-            threads=threads or thread_count(),
             unfinished=unfinished,
             keep=_steps_to_cache(frames, preset) if reuse else 0,
         )

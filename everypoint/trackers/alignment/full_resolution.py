@@ -10,16 +10,17 @@ The frames are decoded once, one at a time. Of those before a query, small windo
 from __future__ import annotations
 
 import contextlib
+import functools
 import logging
 from collections import defaultdict
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Protocol
 
 import numpy as np
 from scipy.linalg import solveh_banded
 
 from everypoint.base.array_trees import by_frame, take
+from everypoint.base.host.threads import for_each
 from everypoint.base.track_arrays import TrackArrays, TracksWithError, batches, concatenate_tracks
 from everypoint.errors import InputError
 from everypoint.geometry import index_to_raster, inside_index, length, raster_to_index
@@ -50,8 +51,6 @@ class Video(Protocol):
     def frames(self) -> np.ndarray: ...
     @property
     def originals(self) -> Originals | None: ...
-    @property
-    def threads(self) -> int: ...
 
 
 def in_batches(finish: Callable[..., TracksWithError], found: TrackArrays, queries: np.ndarray) -> TracksWithError:
@@ -89,9 +88,9 @@ def at_full_resolution(
         for rows in batches(len(own), POINTS_AT_ONCE)
     ]
     frames = np.flatnonzero(found.visible.any(1)).tolist()
-    with unless_moved(), ThreadPoolExecutor(video.threads) as pool:
+    with unless_moved():
         for t, image in zip(frames, video.originals(frames), strict=True):
-            list(pool.map(_Group.measure, groups, [t] * len(groups), [image] * len(groups)))
+            for_each(functools.partial(_Group.measure, t=t, image=image), groups)
         found = concatenate_tracks(group.adjusted() for group in groups)
     return found._replace(visible=found.visible & inside_index(found.tracks, *size))
 

@@ -10,7 +10,7 @@ A patch alone is a worse tracker than the flows. It replaces them only where it 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable
 from typing import NamedTuple
 
 import numpy as np
@@ -18,7 +18,7 @@ from scipy import ndimage
 
 from everypoint.base.array_trees import by_frame, concatenated, copied, overwrite, take
 from everypoint.base.host.threads import in_threads
-from everypoint.base.track_arrays import TrackArrays
+from everypoint.base.track_arrays import TrackArrays, even_batches
 from everypoint.geometry import Scaling, inside_index, length
 from everypoint.trackers.alignment.appearance import Appearance
 from everypoint.trackers.alignment.lines import slid
@@ -42,7 +42,7 @@ STIFFNESS = 20.0  # resists changes of shape away from the track: a thin thing t
 LEARN_SHARE = 0.45  # of a new frame in what is known of a patch
 JOLT_PX, TWIN_MISFIT = 8.0, 0.1  # from its expected place, at which a patch may be on a twin; by which twins differ
 PATIENCE_FRAMES = 3  # for which a lost patch is searched
-POINTS_AT_ONCE = 160  # of one thread: more would leave the processor's cache
+POINTS_AT_ONCE = 96  # of one thread: more would leave the processor's cache
 
 
 class TemplateFits(NamedTuple):
@@ -65,25 +65,25 @@ class TemplateFits(NamedTuple):
         return is_placed & (length(self.warp[..., 2] - tracks) < SAME_PX)
 
 
-def align_templates(images: np.ndarray, queries: np.ndarray, tracks: np.ndarray, threads: int = 1) -> TemplateFits:
+def align_templates(images: np.ndarray, queries: np.ndarray, tracks: np.ndarray) -> TemplateFits:
     """Follow the patches of queries [N, 3] (t, x, y index) beside tracks [T, N, 2] through frames [T, H, W, 3]."""
 
-    def fits_of(rows: np.ndarray) -> TemplateFits:
+    def fits_of(rows: slice) -> TemplateFits:
         start = TemplateState.start(query_patches(images, queries[rows]), warps(queries[rows, 1:]))
         return _followed(start, images, queries[rows, 0], tracks[:, rows])[0]
 
-    return _joined(list(in_threads(fits_of, _groups(len(queries)), threads)))
+    return _joined(in_threads(fits_of, even_batches(len(queries), POINTS_AT_ONCE)))
 
 
 def continue_templates(
-    start: TemplateState, images: np.ndarray, times: np.ndarray, tracks: np.ndarray, last: int, threads: int = 1
+    start: TemplateState, images: np.ndarray, times: np.ndarray, tracks: np.ndarray, last: int
 ) -> tuple[TemplateFits, TemplateState]:
     """The same from their states in the frames ``times`` [N]. Also returns their states in the frame ``last``."""
 
-    def followed(rows: np.ndarray) -> tuple[TemplateFits, TemplateState]:
+    def followed(rows: slice) -> tuple[TemplateFits, TemplateState]:
         return _followed(take(start, rows), images, times[rows], tracks[:, rows], last)
 
-    fits, states = zip(*in_threads(followed, _groups(len(times)), threads), strict=True)
+    fits, states = zip(*in_threads(followed, even_batches(len(times), POINTS_AT_ONCE)), strict=True)
     return _joined(fits), concatenated(*states)
 
 
@@ -92,11 +92,7 @@ def query_patches(images: np.ndarray, queries: np.ndarray) -> Patches:
     return by_frame(queries[:, 0], lambda t, rows: cut(images[t], warps(queries[rows, 1:]), RADIUS_PX))
 
 
-def _groups(count: int) -> list[np.ndarray]:
-    return np.array_split(np.arange(count), -(-count // POINTS_AT_ONCE))
-
-
-def _joined(groups: Sequence[TemplateFits]) -> TemplateFits:
+def _joined(groups: Iterable[TemplateFits]) -> TemplateFits:
     return TemplateFits(*map(np.hstack, zip(*groups, strict=True)))
 
 
@@ -248,9 +244,9 @@ class TemplateState(NamedTuple):
             some = np.flatnonzero(unclear if searches else jolted | (unclear & (apart > SAME_PX / 2)))
             if not len(some):
                 continue
-            own = patches.of(some)
             start = warps(expected[some, :, 2], turned(expected[some, :, :2], turn))
-            other = align(own, image, search(own, image, start, REACH_PX) if searches else start, STIFFNESS)
+            start = search(patches.of(some), image, start, REACH_PX) if searches else start
+            other = align(patches, image, start, STIFFNESS, some)
             same = length(other.xy - tracked[some]) < SAME_PX
             better = (other.misfit < best.misfit[some]) & (same | (other.misfit < enough[some]))
             if turn:

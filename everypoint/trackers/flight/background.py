@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import functools
 import itertools
+from collections.abc import Iterable
 from typing import NamedTuple
 
 import cv2
 import numpy as np
 
+from everypoint.base.host.threads import for_each
 from everypoint.base.numerics import bilinear
 from everypoint.base.numerics.compiled import compiled
 from everypoint.base.numerics.lookups import packed, pixels_at
-from everypoint.base.numerics.vectors import LANES, larger, load, magnitude, rounded, smaller, store, zeros
+from everypoint.base.numerics.vectors import WIDE_LANES, larger, load_wide, magnitude, rounded, smaller, store
 from everypoint.data.video.originals import Originals
 
 GAPS = (-8, -5, -3, 3, 5, 8)  # to the frames that show the background
@@ -62,43 +65,42 @@ class Footage:
         warp, flags = self.homography(t, like, corner), cv2.INTER_LINEAR | cv2.WARP_INVERSE_MAP
         return cv2.warpPerspective(self.frame(t), warp, sides, flags=flags, borderMode=cv2.BORDER_REPLICATE)
 
-    def homography(self, t: int, like: int, corner: np.ndarray) -> np.ndarray:
-        """The matrix [3, 3] that maps offsets from a ``corner`` (x, y) of the frame ``like`` into frame t."""
+    def homography(self, t: int | np.ndarray, like: int, corner: np.ndarray) -> np.ndarray:
+        """The matrices [..., 3, 3] that map offsets from a ``corner`` (x, y) of the frame ``like`` into frames t."""
         return self._inverse[t] @ self._camera[like] @ np.array([[1, 0, corner[0]], [0, 1, corner[1]], [0, 0, 1]])
 
 
 class Foreground:
-    """How frame t differs from its background. All points share the tiles that any has asked for."""
+    """How frame t differs from its background in some ``windows``, each two corners int [2, 2] (x, y) inside it."""
 
-    def __init__(self, footage: Footage, t: int) -> None:
-        self.image, self._footage, self._t = footage.frame(t), footage, t
-        self._others = [t + gap for gap in GAPS if 0 <= t + gap < footage.count]
-        self._change = np.zeros(footage.size, np.uint8)
-        self._known: set[tuple[int, int]] = set()
+    def __init__(self, footage: Footage, t: int, windows: Iterable[np.ndarray]) -> None:
+        self.image, self._change = footage.frame(t), np.zeros(footage.size, np.uint8)
+        others, tiles = [t + gap for gap in GAPS if 0 <= t + gap < footage.count], set[tuple[int, ...]]()
+        for window in windows:
+            tiles.update(itertools.product(*(range(a - a % TILE_PX, b, TILE_PX) for a, b in window.T)))
+        if others and tiles:
+            self._views = [packed(footage.frame(other))[0] for other in others]
+            self._homographies = functools.partial(footage.homography, np.array(others), t)
+            for_each(self._subtract_tile, tiles)
 
-    def blobs(self, first: np.ndarray, last: np.ndarray, sigma: float) -> Blobs:
-        """The strongest blobs of a scale ``sigma`` between two corners (x, y)."""
-        (left, top), (right, bottom) = np.clip([first, last], 0, self._footage.size[::-1]).astype(int)
-        if min(right - left, bottom - top) < 3 or not self._others:
+    def blobs(self, window: np.ndarray, sigma: float) -> Blobs:
+        """The strongest blobs of a scale ``sigma`` in one of the windows."""
+        (left, top), (right, bottom) = window
+        if min(right - left, bottom - top) < 3:
             return Blobs(np.zeros((0, 2)), np.zeros(0), np.zeros(0))
-        columns, rows = range(left - left % TILE_PX, right, TILE_PX), range(top - top % TILE_PX, bottom, TILE_PX)
-        for corner in set(itertools.product(columns, rows)) - self._known:
-            self._subtract_tile(*corner)
         found = _blobs_in(self._change[top:bottom, left:right], sigma)
         return found._replace(xy=found.xy + np.array([left, top]))
 
-    def _subtract_tile(self, left: int, top: int) -> None:
+    def _subtract_tile(self, corner: tuple[int, ...]) -> None:
         """Compute the :func:`difference` of one tile from the other frames, without storing their views."""
-        box = np.s_[top : top + TILE_PX, left : left + TILE_PX]
+        box = np.s_[corner[1] : corner[1] + TILE_PX, corner[0] : corner[0] + TILE_PX]
         height, width = self._change[box].shape
         planes = np.zeros((3, height, TILE_PX), np.float32)  # padded to whole vectors
-        planes[..., :width] = np.moveaxis(self.image[box], -1, 0)
+        planes[..., :width] = self.image[box].transpose(2, 0, 1)
         least, second = np.full((2, height, TILE_PX), FULL_LEVELS, np.float32)
-        for t in self._others:
-            warp = self._footage.homography(t, self._t, np.array([left, top])).astype(np.float32)
-            _compare_view(planes, packed(self._footage.frame(t))[0], warp, least, second)
-        self._change[box] = (second if len(self._others) > 2 else least)[:, :width]
-        self._known.add((left, top))
+        for view, warp in zip(self._views, self._homographies(np.array(corner)).astype(np.float32), strict=True):
+            _compare_view(planes, view, warp, least, second)
+        self._change[box] = (second if len(self._views) > 2 else least)[:, :width]
 
 
 @compiled
@@ -108,16 +110,16 @@ def _compare_view(tile: np.ndarray, image: np.ndarray, warp: np.ndarray, least: 
     That ``image`` is :func:`packed`, and the homography ``warp`` maps the tile's pixels into it.
     """
     for row in range(len(least)):
-        for column in range(0, TILE_PX, LANES):
-            columns, at = load(_COLUMNS, column), row * TILE_PX + column
+        for column in range(0, TILE_PX, WIDE_LANES):
+            columns, at = load_wide(_COLUMNS, column), row * TILE_PX + column
             scale = 1 / (warp[2, 0] * columns + (warp[2, 1] * row + warp[2, 2]))
             x = scale * (warp[0, 0] * columns + (warp[0, 1] * row + warp[0, 2]))
             y = scale * (warp[1, 0] * columns + (warp[1, 1] * row + warp[1, 2]))
-            apart = zeros()
+            apart = 0 * columns
             for channel, level in enumerate(pixels_at(image, x, y)):
-                apart = larger(apart, magnitude(rounded(level) - load(tile, channel * least.size + at)))
-            store(second, at, smaller(load(second, at), larger(load(least, at), apart)))
-            store(least, at, smaller(load(least, at), apart))
+                apart = larger(apart, magnitude(rounded(level) - load_wide(tile, channel * least.size + at)))
+            store(second, at, smaller(load_wide(second, at), larger(load_wide(least, at), apart)))
+            store(least, at, smaller(load_wide(least, at), apart))
 
 
 def difference(image: np.ndarray, views: list[np.ndarray]) -> np.ndarray:

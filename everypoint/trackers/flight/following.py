@@ -7,6 +7,7 @@ import math
 
 import numpy as np
 
+from everypoint.base.host.threads import for_each
 from everypoint.base.track_arrays import in_shots_of
 from everypoint.config.flow import Dis
 from everypoint.correspondences.flow.live import LiveFlows
@@ -75,9 +76,9 @@ def _sweep(
     searches: dict[int, PathSearch] = {}
     for t in range(footage.count)[::direction]:
         if active := [search for row, search in searches.items() if in_shot[t, row] and not search.is_lost]:
-            foreground = Foreground(footage, t)
-            for search in active:
-                search.step(foreground, functools.partial(footage.carried, source=t - direction, target=t))
+            carry = functools.partial(footage.carried, source=t - direction, target=t)
+            foreground = Foreground(footage, t, [search.expect(footage.frame(t), carry) for search in active])
+            for_each(functools.partial(PathSearch.step, foreground=foreground), active)
         for row in np.flatnonzero(own == t).tolist():
             searches[row] = PathSearch(things[row], footage.frame(t), middles[row])
     return searches

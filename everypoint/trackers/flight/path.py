@@ -69,13 +69,23 @@ class PathSearch:
         recent = self._best_costs[-PATIENCE_FRAMES:]
         return recent[-1] - recent[0] > LOST_COST
 
-    def step(self, foreground: Foreground, carry: Callable[[np.ndarray], np.ndarray]) -> None:
-        """Extend all hypotheses into the next frame, into which ``carry`` moves resting points."""
-        last = self._steps[-1]._replace(xy=carry(self._steps[-1].xy))
-        change = np.abs(patches_at(foreground.image, last.xy, self._thing.sigma) - self._beam.patch).mean((1, 2))
-        stays = (last.missed == 0) & (change < UNCHANGED_SHARE * last.strength)
+    def expect(self, image: np.ndarray, carry: Callable[[np.ndarray], np.ndarray]) -> np.ndarray:
+        """Begin the next frame, into which ``carry`` moves resting points. Returns the window that needs blobs."""
+        last = self._last = self._steps[-1]._replace(xy=carry(self._steps[-1].xy))
+        change = np.abs(patches_at(image, last.xy, self._thing.sigma) - self._beam.patch).mean((1, 2))
+        self._stays = (last.missed == 0) & (change < UNCHANGED_SHARE * last.strength)
+        reach, expected = self._scale * REACH_PX, last.xy + self._beam.velocity
+        spread = max(SPREAD * reach, SPREAD_SHARE * max(self._size))
+        near = expected.clip(expected[0] - spread, expected[0] + spread)  # the first hypothesis is the best
+        corners = np.clip([near.min(0) - reach, near.max(0) + reach], 0, self._size[::-1]).astype(int)
+        self._window: np.ndarray = corners * (not self._stays.all())
+        return self._window
+
+    def step(self, foreground: Foreground) -> None:
+        """Extend all hypotheses into the frame that :meth:`expect` has begun."""
+        last, stays = self._last, self._stays
         options = [self._without_blob(last, stays)]
-        if not stays.all() and len((blobs := self._blobs_near(foreground, last.xy + self._beam.velocity)).xy):
+        if len((blobs := foreground.blobs(self._window, self._thing.sigma)).xy):
             options.append(self._on_blobs(last, stays, blobs, foreground.image))
         cost = np.concatenate([beam.cost for beam, _ in options])
         kept = np.argsort(cost, kind="stable")[: min(BEAM, np.sum(cost < cost.min() + BEAM_COST))]
@@ -96,13 +106,6 @@ class PathSearch:
         inside = np.flatnonzero(inside_index(path.xy[: seen[-1]], *self._size))  # the others stay extrapolated
         path.xy[inside] = np.column_stack([np.interp(inside, seen, values) for values in path.xy[seen].T])
         return path
-
-    def _blobs_near(self, foreground: Foreground, expected: np.ndarray) -> Blobs:
-        """The blobs around the ``expected`` positions, as far as these are near that of the best hypothesis."""
-        reach = self._scale * REACH_PX
-        spread = max(SPREAD * reach, SPREAD_SHARE * max(self._size))
-        near = expected.clip(expected[0] - spread, expected[0] + spread)
-        return foreground.blobs(near.min(0) - reach, near.max(0) + reach, self._thing.sigma)
 
     def _without_blob(self, last: Steps, stays: np.ndarray) -> tuple[Beam, Steps]:
         """Each hypothesis where it ``stays``, or else where it flies unseen."""

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple, Protocol
 
 import cv2
 import numpy as np
 
+from everypoint.base.host.threads import together
 from everypoint.base.numerics import bilinear
 from everypoint.correspondences.flow.compiled_dis import CompiledDis
 from everypoint.data.video.decoding.cuts import find_cuts
@@ -84,10 +84,8 @@ class Scene:
     With ``fine_flows``, all flows have twice the pixels per side.
     """
 
-    def __init__(
-        self, size: tuple[int, int], describe: Describe, threads: int = 1, first: int = 0, *, fine_flows: bool = False
-    ) -> None:
-        self._size, self._describe, self._threads, self._t = size, describe, threads, first
+    def __init__(self, size: tuple[int, int], describe: Describe, first: int = 0, *, fine_flows: bool = False) -> None:
+        self._size, self._describe, self._t = size, describe, first
         self._fine_flows = fine_flows
         self._forward = CompiledDis(stride=4, rounds=1, smoothness=10.0).calc
         self._backward = CompiledDis(stride=6, rounds=1, smoothness=10.0).calc  # which only checks the other
@@ -100,14 +98,11 @@ class Scene:
         image = cv2.resize(detail, (2 * self._size[1], 2 * self._size[0])) if self._fine_flows else working
         # A frame that was never observed has no points, so any other can take its place.
         frames = image, self._frames.get(t - 1, image), self._frames.get(far_t, image)
-        with ThreadPoolExecutor(1) as pool:
-            flows = pool.submit(self._flows, *frames) if self._threads > 1 else None
-            descriptors = DescriptorMap(self._describe(working, detail), self._size)
-            near, far = flows.result() if flows else self._flows(*frames)
-        motion = overall_motion(near, self._size, frames[1], image)
+        cells, flows = together(lambda: self._describe(working, detail), lambda: self._flows(*frames))
+        motion = overall_motion(flows[0], self._size, frames[1], image)
         self._frames[t], self._t = image, t + 1
         self._frames.pop(t - max(GAPS), None)
-        return Observation(t, self._size, detail, descriptors, near, far, far_t, *motion)
+        return Observation(t, self._size, detail, DescriptorMap(cells, self._size), *flows, far_t, *motion)
 
     def state(self) -> State:
         """What the next observations depend on, for a checkpoint."""

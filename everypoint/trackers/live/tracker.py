@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
+from everypoint.base.array_trees import put
 from everypoint.base.artifacts.folder import sha256_of
-from everypoint.base.host.threads import in_threads
-from everypoint.base.track_arrays import batches
+from everypoint.base.host.threads import for_each
+from everypoint.base.track_arrays import even_batches
 from everypoint.config.cost import LIVE_POINTS_PER_PASS
 from everypoint.geometry import scale_index
 from everypoint.trackers import bundled
@@ -33,7 +34,7 @@ if TYPE_CHECKING:
     from everypoint.config.trackers import LivePreset
     from everypoint.trackers.track_inputs import TrackInputs
 
-POINTS_PER_STEP = 128  # more would leave the processor's cache
+POINTS_PER_STEP = 128  # of one thread: more would leave the processor's cache
 
 
 class LiveTracker:
@@ -42,10 +43,8 @@ class LiveTracker:
     With ``revisits``, doubtful points are also searched by matching whole frames. The network is trained without that.
     """
 
-    def __init__(
-        self, networks: Networks, history: int = 0, threads: int = 1, first: int = 0, *, revisits: bool = False
-    ) -> None:
-        self._networks, self._threads, self._first, self._revisits = networks, threads, first, revisits
+    def __init__(self, networks: Networks, history: int = 0, first: int = 0, *, revisits: bool = False) -> None:
+        self._networks, self._first, self._revisits = networks, first, revisits
         self._observations: deque[Observation] = deque(maxlen=history + 1)
         self._scene: Scene | None = None
         self._memory: ViewMemory | None = None
@@ -100,13 +99,13 @@ class LiveTracker:
 
     def _open_scene(self, size: tuple[int, int]) -> Scene:
         describe, _, fine_flows = self._networks
-        self._scene = Scene(size, describe, self._threads, self._first, fine_flows=fine_flows)
+        self._scene = Scene(size, describe, self._first, fine_flows=fine_flows)
         self._memory = ViewMemory(size) if self._revisits else None
         return self._scene
 
     def _advance(self, points: Points, seen: Observation) -> None:
         if len(points.xy):
-            advance_all(points, seen, self._networks.choose, self._threads)
+            advance_all(points, seen, self._networks.choose)
             colours = templates.colours(seen, points.xy, points.shape)
             points.departed_frames[:] = frames_departed(points.template.colours, colours, points.departed_frames)
             if self._memory:
@@ -119,7 +118,7 @@ class LiveSweeper:
     def __init__(self, networks: Networks, inputs: TrackInputs, sweep: Sweep) -> None:
         self._frames, self._queries = inputs.frames, sweep.queries
         first = len(inputs.frames) - len(sweep.frames)
-        self._tracker = LiveTracker(networks, threads=inputs.threads, first=first, revisits=True)
+        self._tracker = LiveTracker(networks, first=first, revisits=True)
         self.state, self.restore = self._tracker.state, self._tracker.restore
 
     def step(self, t: int) -> Estimates:
@@ -132,16 +131,20 @@ class LiveSweeper:
         self._tracker.add(self._queries[rows, 1:])
 
 
-def advance_all(points: Points, seen: Observation, choose: Choose, threads: int = 1) -> None:
-    """Move any number of points into the observed frame."""
-    count = len(points.xy)
-    parts = [points.of(rows) for rows in batches(count, POINTS_PER_STEP)] if count > POINTS_PER_STEP else [points]
-    list(in_threads(lambda part: advance(part, seen, choose), parts, threads))
+def advance_all(points: Points, seen: Observation, choose: Choose, rows: np.ndarray | None = None) -> None:
+    """Move all points into the observed frame, or only some ``rows``."""
+
+    def advance_block(block: slice) -> None:
+        advance(some := points.of(block if rows is None else rows[block]), seen, choose)
+        if rows is not None:  # these were copies
+            put(points, rows[block], some)
+
+    for_each(advance_block, even_batches(len(points.xy if rows is None else rows), POINTS_PER_STEP))
 
 
-def open_causal(preset: LivePreset, device: torch.device | str, history: int, threads: int) -> LiveTracker:
+def open_causal(preset: LivePreset, device: torch.device | str, history: int) -> LiveTracker:
     """See :class:`.causal.CausalTracker`."""
-    return LiveTracker(load_networks(preset.features, device), history, threads, revisits=True)
+    return LiveTracker(load_networks(preset.features, device), history, revisits=True)
 
 
 def open_tracker(preset: LivePreset, inputs: TrackInputs, device: torch.device | str = "cpu") -> SweepTracker:

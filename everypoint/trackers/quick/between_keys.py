@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from everypoint.base.host.threads import in_threads
+from everypoint.base.host.threads import for_each
 from everypoint.base.track_arrays import batches
 from everypoint.correspondences.flow.key_motion import Interval, KeyMotion
 from everypoint.geometry import inside_index, length
@@ -138,8 +138,8 @@ class Extension(NamedTuple):
 class BetweenKeys:
     """The measurements in ``frames`` uint8 [T, H, W, 3] between their ``keys``. Queries are [N, 3] (t, x, y index)."""
 
-    def __init__(self, frames: np.ndarray, keys: WindowKeys, threads: int = 1) -> None:
-        self._frames, (self._times, self._intervals), self._threads = frames, keys, threads
+    def __init__(self, frames: np.ndarray, keys: WindowKeys) -> None:
+        self._frames, (self._times, self._intervals) = frames, keys
 
     def on_key_frames(self, queries: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
         """Each query in the adjacent key frame where its template fits better, as (k, x, y), and whether it fits."""
@@ -175,7 +175,7 @@ class BetweenKeys:
             for rows in batches(len(queries), POINTS_AT_ONCE):
                 _fill(out.columns(rows), is_shown[:, keys, rows], interval, images)
 
-        list(in_threads(fill, self._intervals, self._threads))
+        for_each(fill, self._intervals)
         self._shift_onto_queries(out.xy, queries)
         return out
 

@@ -10,6 +10,7 @@ from collections.abc import Iterable
 
 import numpy as np
 
+from everypoint.base.host.threads import for_each
 from everypoint.base.track_arrays import TrackArrays, batches
 from everypoint.geometry import length
 from everypoint.trackers.alignment.lines import slid
@@ -53,18 +54,24 @@ def affine_tracks(
     those within the ``radius`` in px count. Motion in the directions ``along`` [N, 2] is not compared.
     """
     motion = np.full((*found.visible.shape, 3, 2), np.nan, np.float32)
-    for r in np.unique(queries[:, 0]).astype(int).tolist():
+
+    def from_frame(r: int) -> None:
         points = np.flatnonzero(queries[:, 0] == r)
         if not (near := nearest_seen(support, r, found.tracks[r, points], CANDIDATES, radius)):
-            continue
+            return
         (first, seen), members, distance = near
         frames, start = slice(first, first + len(seen.visible)), r - first
-        for part in batches(len(points), POINTS_AT_ONCE):
+
+        def vote(part: slice) -> None:
             xy, visible = found.tracks[frames, points[part]], found.visible[frames, points[part]]
             weight = _coherence(xy, visible, seen, members[part], start, None if along is None else along[points[part]])
             weight /= 1 + distance[part] / (radius / 4)
             t, n = np.indices(visible.shape).reshape(2, -1)
             motion[first + t, points[part][n]] = _voted(seen, start, t, members[part][n], weight[n], xy[start, n])
+
+        for_each(vote, batches(len(points), POINTS_AT_ONCE))
+
+    for_each(from_frame, np.unique(queries[:, 0]).astype(int).tolist())
     return motion[..., 0, :], np.eye(2, dtype=np.float32) + motion[..., 1:, :].swapaxes(-1, -2)
 
 

@@ -16,6 +16,7 @@ from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.memory import free_memory
 from everypoint.base.host import progress
 from everypoint.base.host.background import ReadAhead
+from everypoint.base.host.threads import thread_count
 from everypoint.base.track_arrays import Follow
 from everypoint.config.cost import HELD_MB, LAG_FRAMES, STEP_FRAMES
 from everypoint.config.features import FeatureMethod
@@ -103,9 +104,9 @@ class FlowPreparation:
         if (live := self._live_flows(inputs)) is not None:
             with progress.within(0.0, FLOWS_DONE):
                 if cropped:
-                    live.prepare(inputs.threads)
+                    live.prepare()
                 else:
-                    self._complete(live, times, inputs.threads)
+                    self._complete(live, times)
         return replace(inputs, flows=inputs.flows or live)
 
     def _live_flows(self, inputs: TrackInputs) -> LiveFlows | None:
@@ -115,7 +116,7 @@ class FlowPreparation:
         plan = plan_pairs(len(inputs.frames), flow.gaps)
         return LiveFlows(inputs.frames, flow, plan, min(HELD_MB, FLOWS_SHARE * free_memory() / 1e6))
 
-    def _complete(self, live: LiveFlows, times: Times, threads: int) -> None:
+    def _complete(self, live: LiveFlows, times: Times) -> None:
         """Compute those flows of a step that no open step has, and that were not kept the last time."""
         for flows, theirs in list(self._opened.items()):
             _, here, there = np.intersect1d(times, theirs, return_indices=True)
@@ -126,7 +127,7 @@ class FlowPreparation:
         kept = files and files.of_frames(times.tolist())
         if kept:
             kept.load(live, int(times[0]))
-        live.prepare(threads)
+        live.prepare()
         if kept:
             kept.save(live, int(times[0]))
 
@@ -140,7 +141,7 @@ class Preparation(FlowPreparation):
         self, inputs: TrackInputs, size: tuple[int, int], preset: WalkPreset, device: torch.device | str
     ) -> None:
         super().__init__(inputs, size, preset, device)
-        self.focuses, self.stored_frames, self.threads = preset.focuses, inputs.frames, inputs.threads
+        self.focuses, self.stored_frames = preset.focuses, inputs.frames
         self.job_folder: Path | None = None  # of a job's checkpoints, for these very options
         self._lacks_weights = False
         self.following: range | None = None  # the frames of the next step, which are prepared in the background
@@ -219,7 +220,7 @@ class Preparation(FlowPreparation):
     def _open_uncropped(self, frames: AllFrames, first: int) -> StepFollow:
         """The tracker of whole frames. The next step will probably need them too, so a further core begins it."""
         video = self.key_video(frames, first)
-        if (numbers := self.following) and self.threads > 1:
+        if (numbers := self.following) and thread_count() > 1:
             later = self.with_key_frames(window(self.images, numbers), numbers.start)
             self.read_ahead.start(numbers.start, functools.partial(self._begin_key_video, later, numbers.start))
         return StepTracker(video, frames).track
@@ -227,7 +228,7 @@ class Preparation(FlowPreparation):
     @functools.cached_property
     def key_times(self) -> Times:
         """The key frames of the whole video."""
-        blocks, count = self.motion.scan(self.threads), len(self.images)
+        blocks, count = self.motion.scan(), len(self.images)
         if count <= LONG_FRAMES:
             return np.concatenate(list(blocks))
         found = []

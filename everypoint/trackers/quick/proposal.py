@@ -107,22 +107,28 @@ class Sources:
         """The proposal for queries [N, 3] (t, x, y index) with some candidates of the key frames."""
         return self.complete(Queries.of(self._frames, queries), on_keys)
 
-    @progress.within(0.0, PROPOSED)
     def complete(self, points: Queries, on_keys: Sequence[Candidate], is_sure: np.ndarray | None = None) -> Proposal:
         """The same for any points. Easy ones, which are searched less, tell whether each ``is_sure`` in all frames."""
-        extension, chosen = self._frames.extend(on_keys, points.places), points.is_anchored
-        is_held = np.zeros(extension.xy.shape[1:3], bool)  # a bounce may lie between two key frames
-        is_held[extension.times] = on_keys[0].cue("held")
-        track = tracked("track", extension.xy[0], extension.shows(on_keys[0].visible))
+        extension = self._frames.extend(on_keys, points.places)
+        return Proposal(points, list(on_keys), extension, *self.rivals(points, on_keys[0], extension, is_sure))
+
+    @progress.within(0.0, PROPOSED)
+    def rivals(
+        self, points: Queries, key_track: Candidate, extension: Extension, is_sure: np.ndarray | None = None
+    ) -> tuple[list[Candidate], np.ndarray]:
+        """The last two fields of a :class:`Proposal`, given the track and an ``extension`` that begins with it."""
+        chosen, is_held = points.is_anchored, np.zeros(extension.xy.shape[1:3], bool)
+        is_held[extension.times] = key_track.cue("held")  # a bounce may lie between two key frames
+        track = tracked("track", extension.xy[0], extension.shows(key_track.visible))
         track = track.with_cues({"held": is_held})
         if is_sure is not None:
             track = track.with_cues({"easy": np.ones_like(is_held), "sure": is_sure & ~extension.is_covered[0]})
         rivals, is_disputed = list[Candidate](), np.zeros_like(is_held)
         if chosen.any():
-            rivals, is_disputed[:, chosen] = self._rivals(track.part(np.s_[:, chosen]), points.anchors[chosen])
-        return Proposal(points, list(on_keys), extension, [of.among(track, chosen) for of in rivals], is_disputed)
+            rivals, is_disputed[:, chosen] = self._ask(track.part(np.s_[:, chosen]), points.anchors[chosen])
+        return [of.among(track, chosen) for of in rivals], is_disputed
 
-    def _rivals(self, track: Candidate, queries: np.ndarray) -> tuple[list[Candidate], np.ndarray]:
+    def _ask(self, track: Candidate, queries: np.ndarray) -> tuple[list[Candidate], np.ndarray]:
         """Ask the sources of every frame. Returns their candidates, and where [T, N] any of them disputes the track.
 
         They read the frames that are not enlarged. Beyond a cut, they keep to the track.

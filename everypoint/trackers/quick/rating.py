@@ -13,7 +13,7 @@ import numpy as np
 
 from everypoint.base.array_trees import take
 from everypoint.base.artifacts.stored_tracks import DOUBTFUL
-from everypoint.base.numerics import reproducible
+from everypoint.base.host.threads import in_threads
 from everypoint.base.track_arrays import batches, rows_of
 from everypoint.geometry import length
 from everypoint.trackers.alignment.texture import surfaces_of
@@ -31,10 +31,9 @@ APART_UNITS = 2.0  # from the track, beyond which a rival is another place even 
 
 
 class Rater:
-    """The rating in one video, given the cues ``in_keys`` of its key frames, which so many ``threads`` may read."""
+    """The rating in one video, given the cues ``in_keys`` of its key frames."""
 
-    def __init__(self, frames: AllFrames, in_keys: Cues, threads: int = 1) -> None:
-        self._threads = threads
+    def __init__(self, frames: AllFrames, in_keys: Cues) -> None:
         self._frames, self._in_keys, self._key_images = frames, in_keys, in_keys.images
         self._in_all_frames = Cues(frames.not_enlarged.frames)
         self.unit = self._in_keys.unit * frames.placement.scale  # of the networks' lengths, in px
@@ -45,6 +44,8 @@ class Rater:
         If no rival disputes a track, the caller may know the ratings ``on_keys`` already.
         """
         if on_keys is None:
+            if proposal.is_disputed.any():
+                _ = self._in_all_frames.thumbnails  # as in `_in_batches`
             rated = self._in_batches(len(proposal.queries), lambda rows: self._by_networks(proposal.columns(rows)))
         else:
             rated = _in_all_frames(proposal, on_keys)
@@ -62,8 +63,8 @@ class Rater:
 
     def _in_batches(self, count: int, rate: Callable[[slice], RatedCandidates]) -> RatedCandidates:
         parts = batches(count, max(1, POSITIONS_AT_ONCE // len(self._key_images)))
-        with reproducible.threads(self._threads):
-            return RatedCandidates.joined(list(reproducible.side_by_side(rate, parts, "cpu")), axis=2)
+        _ = self._in_keys.thumbnails  # they belong to the frames, and all batches would wait for them
+        return RatedCandidates.joined(list(in_threads(rate, parts)), axis=2)
 
     def key_cues(self, points: Queries, candidates: Sequence[Candidate]) -> Predictors:
         """The cues [C, K, N] of C candidates of the K key frames."""

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import numpy as np
 
+from everypoint.base.host.threads import in_threads
 from everypoint.base.track_arrays import TracksWithError, batches, concatenate_tracks
 from everypoint.trackers.alignment.templates import SAME_PX
 from everypoint.trackers.quick.proposal import Proposal
@@ -27,11 +28,10 @@ class Selection:
         frames: all of them.
         cues: of the key frames.
         keys: the key frames, if DINOv2 is to search them.
-        threads: that may read the cues at once.
     """
 
-    def __init__(self, frames: AllFrames, cues: Cues, keys: TrackInputs | None = None, threads: int = 1) -> None:
-        self._frames, self.rater = frames, Rater(frames, cues, threads)
+    def __init__(self, frames: AllFrames, cues: Cues, keys: TrackInputs | None = None) -> None:
+        self._frames, self.rater = frames, Rater(frames, cues)
         self._semantic = semantic.SemanticSource(frames, keys)
 
     def select(self, proposal: Proposal) -> TracksWithError:
@@ -55,8 +55,7 @@ class Selection:
         """The tracks through the ``rated`` candidates of a proposal."""
         queries, size, unit = proposal.queries, self._frames.size, self.rater.unit
         parts = batches(len(queries), max(1, POSITIONS_AT_ONCE // len(proposal.is_disputed)))
-        found = concatenate_tracks(
-            decide(rated.columns(rows), queries[rows], size, unit, switch_cost) for rows in parts
-        )
+        decided = in_threads(lambda rows: decide(rated.columns(rows), queries[rows], size, unit, switch_cost), parts)
+        found = concatenate_tracks(decided)
         same_px = SAME_PX * self._frames.placement.scale
         return keeping_exact(found, proposal.extension.xy[0], proposal.is_exact, same_px).through(queries)

@@ -11,6 +11,7 @@ import numpy as np
 
 from everypoint.base.array_trees import take
 from everypoint.base.host import progress
+from everypoint.base.host.threads import together
 from everypoint.base.track_arrays import Follow, TracksWithError, rows_of
 from everypoint.config.trackers import WalkPreset
 from everypoint.geometry import inside_index, length
@@ -21,7 +22,7 @@ from everypoint.trackers.quick.between_keys import in_all_frames
 from everypoint.trackers.quick.past import KeyPast, KeySource, Past, StepFollow
 from everypoint.trackers.quick.proposal import Proposal, Sources
 from everypoint.trackers.quick.sources import at_rest, flows, live, moving, networks, rigid, textureless
-from everypoint.trackers.quick.video import AllFrames, KeyVideo, flow_threads
+from everypoint.trackers.quick.video import AllFrames, KeyVideo
 from everypoint.trackers.selection.candidates import Candidate
 from everypoint.trackers.selection.cues import unit_px
 from everypoint.trackers.track_inputs import TrackInputs
@@ -93,8 +94,13 @@ class StepTracker:
         return _candidates(self._cheap, points, [])
 
     def propose_fully(self, points: KeyPast, cheap: Sequence[Candidate]) -> Proposal:
-        """The proposal of all sources, given the ``cheap`` candidates."""
-        return self._sources.complete(points.for_selection(), _candidates(self._expensive, points, cheap))
+        """The proposal of all sources, given the ``cheap`` candidates. Rivals need only the track, so need not wait."""
+        queries, extend = points.for_selection(), functools.partial(self._frames.extend, queries=points.queries)
+        on_keys, rivals = together(
+            lambda: _candidates(self._expensive, points, cheap),
+            lambda: self._sources.rivals(queries, cheap[0], extend(cheap[:1])),
+        )
+        return Proposal(queries, on_keys, extend(on_keys), *rivals)
 
     def _propose_and_select(self, points: KeyPast) -> tuple[TracksWithError, np.ndarray]:
         """The tracks of some points, and the shapes [T, N, 2, 2] of their templates.
@@ -140,8 +146,7 @@ class StepTracker:
         """The selection in these frames."""
         from everypoint.trackers.quick.selection import Selection  # torch is needed for networks only
 
-        video, keys = self._video, self._video.inputs
-        return Selection(self._frames, video.cues(), keys, flow_threads(keys))
+        return Selection(self._frames, self._video.cues(), self._video.inputs)
 
 
 def _candidates(sources: Sequence[KeySource], points: KeyPast, given: Sequence[Candidate]) -> list[Candidate]:

@@ -5,6 +5,7 @@ They give each query the candidate of :mod:`.neighbours`, and the selection some
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Iterable
 from typing import NamedTuple
 
@@ -13,7 +14,7 @@ from scipy.spatial import cKDTree
 
 from everypoint.base.host.progress import Progress
 from everypoint.base.host.threads import in_threads
-from everypoint.base.track_arrays import TrackArrays
+from everypoint.base.track_arrays import TrackArrays, even_batches
 from everypoint.config.cost import SUPPORT_EVERY_FRAMES, SUPPORT_POINTS, SUPPORT_SPAN_FRAMES
 from everypoint.geometry import length
 from everypoint.trackers.alignment.texture import PLAIN, grey_of, noise_of, texture
@@ -27,7 +28,7 @@ MOVING_PX = 1.0  # per frame against the camera, from which a place counts as mo
 MIN_VOTES = 3
 TEXTURED_POINTS, TEXTURE_WINDOW_PX = 500, 11  # so few that the nearest reach far; and where their texture is measured
 JAGS = 0.01  # share of the texture across an edge that its pixels feign along it in such a window
-POINTS_AT_ONCE = 2048
+POINTS_AT_ONCE = 1024  # of one thread
 
 
 class Block(NamedTuple):
@@ -41,30 +42,31 @@ class Block(NamedTuple):
         return self.first + len(self.tracks.visible)
 
 
-def track_support_points(evidence: Evidence, frames: int, share: float = 1.0, threads: int = 1) -> list[Block]:
+def track_support_points(evidence: Evidence, frames: int, share: float = 1.0) -> list[Block]:
     """The support points of so many frames, which show this ``share`` of the picture.
 
     Each is tracked in one temporal window, so their cost is linear.
     """
     queries = starts(evidence.store, frames, max(1, round(share * SUPPORT_POINTS)))
     windows, found = windows_around(frames, SUPPORT_SPAN_FRAMES), []
-    groups = [(followed, queries[windows.at(queries[:, 0]) == number]) for number, followed in enumerate(windows)]
-    groups = [(followed, own) for followed, own in groups if len(own)]
     with Progress(len(queries), "support points", unit="points") as progress:
-        for block in in_threads(lambda group: _tracked_block(evidence, *group), groups, threads):
-            found.append(block)
-            progress.advance(block.tracks.visible.shape[1])
+        for number, followed in enumerate(windows):
+            own = queries[windows.at(queries[:, 0]) == number]
+            if parts := [own[some] for some in even_batches(len(own), POINTS_AT_ONCE)]:
+                tracks = in_threads(functools.partial(_tracked, evidence, followed), parts)
+                found.append(Block(followed.start, TrackArrays(*map(np.hstack, zip(*tracks, strict=True)))))
+                progress.advance(len(own))
     return found
 
 
-def _tracked_block(evidence: Evidence, frames: range, queries: np.ndarray) -> Block:
+def _tracked(evidence: Evidence, frames: range, queries: np.ndarray) -> TrackArrays:
     """Track support points through some frames around their queries."""
     part, moved = evidence.between(frames.start, frames.stop), queries - np.array([frames.start, 0, 0], np.float32)
-    chained = chain_flows(part, moved, len(frames), POINTS_AT_ONCE, only_visible=True)
+    chained = chain_flows(part, moved, len(frames), 2 * POINTS_AT_ONCE, only_visible=True)
     appearance, alike = part.appearance(moved), np.zeros(chained.visible.shape, np.float32)
     for t, rows in enumerate(map(np.flatnonzero, chained.visible)):
         alike[t, rows] = appearance.similarity(rows, chained.tracks[t, rows], t)
-    return Block(frames.start, chained._replace(confidence=alike))
+    return chained._replace(confidence=alike)
 
 
 def starts(store: Flows, frames: int, count: int) -> np.ndarray:

@@ -13,6 +13,7 @@ import numpy as np
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import sha256_of
 from everypoint.base.host.progress import Progress
+from everypoint.base.host.threads import thread_count
 from everypoint.base.track_arrays import TracksWithError, cut
 from everypoint.config.cost import POINTS_PER_SWEEP, SWEPT_POINTS_AT_ONCE
 from everypoint.data.video.array import FrameArray
@@ -54,7 +55,7 @@ class QuickTracker:
         frames = preparation.stored_frames
         self.steps = steps = Steps(preparation.key_times, preparation.images.shape[1:3], math.prod(frames.shape[1:]))
         if isinstance(frames, FrameArray):
-            at_once = 1 + (len(steps) > 1 and preparation.threads > 1)  # steps, since the next is read ahead
+            at_once = 1 + (len(steps) > 1 and thread_count() > 1)  # steps, since the next is read ahead
             longest = max(len(steps.frames(number)) for number in range(len(steps)))
             frames.cache_at_least(at_once * longest + SPARE_FRAMES)
         kept = max(keep, 1 + preparation.focuses)  # a step stays open until the next has taken over what both need

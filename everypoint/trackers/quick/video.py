@@ -9,7 +9,6 @@ import numpy as np
 
 from everypoint.config.trackers import WalkPreset
 from everypoint.config.tracking.walk import WalkOptions
-from everypoint.correspondences.flow.live import LiveFlows
 from everypoint.geometry import Scaling, index_to_raster, raster_to_index, scale_index
 from everypoint.trackers.chaining.evidence import Evidence
 from everypoint.trackers.quick.between_keys import BetweenKeys, Extension, WindowKeys
@@ -38,17 +37,12 @@ class KeyVideo(NamedTuple):
     def of(cls, preset: WalkPreset, inputs: TrackInputs, device: torch.device | str, share: float = 1.0) -> KeyVideo:
         """Track the support points of key frames that show this ``share`` of the picture."""
         evidence = Evidence(needed(inputs.flows, "flows"), CHAINING, inputs.features)
-        support = track_support_points(evidence, len(inputs.frames), share, flow_threads(inputs))
+        support = track_support_points(evidence, len(inputs.frames), share)
         return cls(preset, inputs, device, evidence, support)
 
     def cues(self) -> Cues:
         """What the selection reads of these frames."""
         return Cues(self.inputs.frames, self.evidence.features, self.evidence.store, self.support)
-
-
-def flow_threads(inputs: TrackInputs) -> int:
-    """How many threads may read the flows at once. Only one may read those that are computed on demand."""
-    return inputs.threads if isinstance(inputs.flows, LiveFlows) and inputs.flows.is_complete else 1
 
 
 class Placement(NamedTuple):
@@ -105,7 +99,7 @@ class AllFrames(NamedTuple):
         """Candidates of the key frames in all frames. One whose source has no opinion counts as visible."""
         xy = self.placement.in_frames(np.array([of.xy for of in candidates]))
         is_shown = [np.broadcast_to((of.cues or {}).get("visible", 1) > 0, xy.shape[1:3]) for of in candidates]
-        return BetweenKeys(self.inputs.frames, self.keys, self.inputs.threads).extend(xy, np.array(is_shown), queries)
+        return BetweenKeys(self.inputs.frames, self.keys).extend(xy, np.array(is_shown), queries)
 
     def in_not_enlarged(self, candidate: Candidate) -> Candidate:
         """A candidate in the coordinates of ``not_enlarged``."""

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import functools
 from typing import NamedTuple
 
 import numpy as np
 
+from everypoint.base.array_trees import concatenated
+from everypoint.base.host.threads import in_threads
+from everypoint.base.track_arrays import even_batches
 from everypoint.geometry import inside_index, length
 from everypoint.trackers.rigid.loops import PEAKS, FrameMatcher
 from everypoint.trackers.rigid.templates import Templates
@@ -21,6 +25,7 @@ DETOUR_COST = 0.06  # of a place that is a whole reach from the expected one, wh
 RIVAL_PX, RIVAL_SHARE, RIVAL_COST = 2.5, 0.4, 0.03  # a place so far off must cost this share more, plus this much
 NO_RIVAL_COST = 0.6  # stands for the rival of a match that has none
 PATIENCE_FRAMES, MAX_PATIENCE_FRAMES = 2, 12  # of a search for a lost template; each correction earns one more
+TEMPLATES_AT_ONCE = 128  # of one thread
 
 
 class Matches(NamedTuple):
@@ -44,8 +49,9 @@ def follow_templates(
         follower = _Follower(queries[:, 1:], reach)
         for t in range(len(frames))[::direction]:
             rows = np.flatnonzero(((t - queries[:, 0]) * direction > 0) & follower.active)
-            if len(rows):
-                step = follower.step(FrameMatcher(templates, frames[t]), rows, tracks[t, rows], visible[t, rows])
+            if parts := [rows[some] for some in even_batches(len(rows), TEMPLATES_AT_ONCE)]:
+                advance = functools.partial(follower.step, FrameMatcher(templates, frames[t]), tracks[t], visible[t])
+                step = concatenated(*in_threads(advance, parts))
                 found = inside_index(step.xy, *frames.shape[1:3])
                 for whole, part in zip(matches, step, strict=True):
                     whole[t, rows[found]] = part[found]
@@ -67,9 +73,9 @@ class _Follower:
         """Which templates are still searched, bool [M]."""
         return self._lost_frames < np.minimum(PATIENCE_FRAMES + self._corrections, MAX_PATIENCE_FRAMES)
 
-    def step(self, matcher: FrameMatcher, rows: np.ndarray, tracked: np.ndarray, visible: np.ndarray) -> Matches:
+    def step(self, matcher: FrameMatcher, tracked: np.ndarray, visible: np.ndarray, rows: np.ndarray) -> Matches:
         """Match some templates in the next frame. Only those that do not confirm a visible track are searched."""
-        elapsed = 1 + self._lost_frames[rows, None]
+        tracked, visible, elapsed = tracked[rows], visible[rows], 1 + self._lost_frames[rows, None]
         last, motion = self._pose[rows], elapsed * self._velocity[rows]
         pose = np.column_stack([tracked, (last + motion)[:, 2]])
         on_track = matcher.cost(rows, pose)

@@ -15,6 +15,7 @@ import cv2
 import numpy as np
 
 from everypoint.base.array_trees import by_frame
+from everypoint.base.host.threads import in_threads
 from everypoint.geometry import length, scale_index
 from everypoint.trackers.alignment.appearance import Appearance, FeatureVolume
 from everypoint.trackers.alignment.patch_loops import sample
@@ -188,13 +189,13 @@ class Cues:
     def _small(self) -> np.ndarray:
         """The frames at a quarter of their sides."""
         sides = [max(side // COARSE_SHRINK, 2) for side in self.size[::-1]]
-        return np.array([cv2.resize(image, sides, interpolation=cv2.INTER_AREA) for image in self.images])
+        return np.array(list(in_threads(lambda of: cv2.resize(of, sides, interpolation=cv2.INTER_AREA), self.images)))
 
     @functools.cached_property
     def thumbnails(self) -> np.ndarray:
         """Small grey frames without their low frequencies, [T, THUMBNAIL, THUMBNAIL]."""
-        sides = THUMBNAIL, THUMBNAIL
-        greys = [cv2.resize(image.mean(-1, np.float32), sides, interpolation=cv2.INTER_AREA) for image in self._small]
+        means = ((of[..., 0].astype(np.float32) + of[..., 1] + of[..., 2]) / 3 for of in self._small)
+        greys = [cv2.resize(mean, (THUMBNAIL, THUMBNAIL), interpolation=cv2.INTER_AREA) for mean in means]
         return np.array([grey - cv2.blur(grey, (5, 5)) for grey in greys])
 
 

@@ -7,7 +7,7 @@ import itertools
 import json
 from collections.abc import Sequence
 from pathlib import Path
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 import numpy as np
 import safetensors
@@ -17,7 +17,7 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from everypoint.base.artifacts import atomic
-from everypoint.base.numerics.reproducible import one_thread
+from everypoint.base.numerics.reproducible import infer_each
 from everypoint.base.track_arrays import batches
 from everypoint.trackers import bundled
 from everypoint.trackers.confidence.regression import Predictors
@@ -123,13 +123,13 @@ class Ensemble(nn.ModuleList):
     def rate(self, cues: np.ndarray, xy: np.ndarray, own: np.ndarray, members: int | None = None) -> Ratings:
         """The same for arrays, without gradients, and for a few points at a time."""
         values, places, query_frames = map(torch.from_numpy, (cues, xy, own.astype(np.int64)))
-        with torch.inference_mode(), one_thread(values):
-            parts = [
-                self(values[:, :, rows].contiguous(), places[:, :, rows], query_frames[rows], members)
-                for rows in batches(len(own), max(1, POSITIONS_AT_ONCE // xy.shape[1]))
-            ]
-            within, *others = zip(*parts, strict=True)  # only `within` has an axis after that of the points
-            return Ratings(torch.cat(within, -2), *(torch.cat(of, -1) for of in others))
+
+        def rate(rows: slice) -> Ratings:
+            return cast(Ratings, self(values[:, :, rows].contiguous(), places[:, :, rows], query_frames[rows], members))
+
+        parts = infer_each(rate, batches(len(own), max(1, POSITIONS_AT_ONCE // xy.shape[1])), "cpu")
+        within, *others = zip(*parts, strict=True)  # only `within` has an axis after that of the points
+        return Ratings(torch.cat(within, -2), *(torch.cat(of, -1) for of in others))
 
     def save(self, path: Path) -> None:
         """Write the weights, the names of the cues and the calibration."""

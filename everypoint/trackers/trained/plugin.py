@@ -49,8 +49,8 @@ def open_tracker(preset: PluginOptions, inputs: TrackInputs, device: torch.devic
     return follow
 
 
-def open_causal(preset: PluginOptions, device: torch.device | str, history: int, threads: int) -> CausalTracker:
-    """See :class:`everypoint.trackers.causal.CausalTracker`. The function chooses its threads itself."""
+def open_causal(preset: PluginOptions, device: torch.device | str, history: int) -> CausalTracker:
+    """See :class:`everypoint.trackers.causal.CausalTracker`."""
     if not preset.traits.stateful:
         why, cure = "its function needs all frames at once", "make it stateful; see docs/plugins.md"
         raise ConfigError(f"the tracker {preset.name} cannot track a stream", why, cure)

@@ -38,7 +38,6 @@ def tracker_of(open_step) -> QuickTracker:
         read_ahead=ReadAhead(),
         job_folder=None,
         focuses=False,
-        threads=1,
     )
     return QuickTracker(preparation, keep=8)
 

@@ -17,6 +17,7 @@ import numpy as np
 
 from everypoint.base.artifacts.video import VideoMeta, cut_notes, interruption_notes
 from everypoint.base.host.progress import Progress
+from everypoint.base.host.threads import in_threads
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.calibration import Calibration, calibrated, of_stills, of_stream
 from everypoint.data.video.decoding.bars import BarDetector
@@ -41,6 +42,7 @@ from everypoint.data.video.sources.identity import video_hash
 from everypoint.data.video.timing.repeats import RepeatDetector
 from everypoint.errors import InputError, ResourceError
 
+DECODED_AHEAD = 4  # images
 MANY = 400  # frames that take long enough for a progress bar
 NEAR_FRAMES = 50  # that are decoded sooner than a file is indexed
 LONG = 5000  # frames from which on counting them first is worth its time, which is that of reading the file
@@ -70,7 +72,9 @@ def stream_frames(
     options, mismatches = within_episode(entry, in_frames(entry, options))
     if is_stills(entry):
         stills = open_stills(entry, options)
-        seen = _pass_on(entry, options, _counted((stills[t] for t in range(len(stills))), len(stills)), keep)
+        threads = None if entry.kind == "images" else 1  # the others share one open file
+        images = in_threads(stills.__getitem__, range(len(stills)), threads, ahead=DECODED_AHEAD)
+        seen = _pass_on(entry, options, _counted(images, len(stills)), keep)
         meta = described_stills(entry, options, stills, seen.size, seen)
         return replace(meta, source_hash=stills.source_hash(), warnings=[*mismatches, *meta.warnings])
     if entry.further:

@@ -36,9 +36,7 @@ def mended(
         rows = lost[tracks.first[lost] == first]
         frames = range(first, first + tracks.span)
         own_cuts = [cut - first for cut in cuts]
-        search = SemanticSearch(
-            images[first : frames.stop], keys.within(frames), own_cuts, None, threads, LEARNED_ABOVE
-        )
+        search = SemanticSearch(images[first : frames.stop], keys.within(frames), own_cuts, None, LEARNED_ABOVE)
         queries = np.column_stack([home[rows] - first, tracks.xy[rows, home[rows] - first]])
         visible = tracks.visible[rows].T
         found = search.redetect(TrackArrays(tracks.xy[rows].swapaxes(0, 1), visible, CONFIDENCE * visible), queries)

@@ -54,8 +54,7 @@ def _template_fits(video: KeyVideo, past: KeyPast, tracks: np.ndarray) -> templa
     _, is_on_track = past.start_warps(TEMPLATE)
     has_state = past.is_current(TEMPLATE)
     past.load(TEMPLATE, state[1:], is_on_track & has_state)  # the first field is the query's own patch
-    fits, state = templates.continue_templates(
-        state.scaled(past.to_keys), video.inputs.frames, times, tracks, past.step.handover, video.inputs.threads
-    )
+    start = state.scaled(past.to_keys)
+    fits, state = templates.continue_templates(start, video.inputs.frames, times, tracks, past.step.handover)
     past.save(TEMPLATE, state.scaled(to_frames)[1:])
     return fits

@@ -10,7 +10,7 @@ from typing import NamedTuple
 import cv2
 import numpy as np
 
-from everypoint.base.array_trees import copied, overwrite, put
+from everypoint.base.array_trees import copied, overwrite
 from everypoint.base.host.threads import in_threads
 from everypoint.geometry import Scaling, length, scale_index
 from everypoint.trackers.alignment.patches import warps
@@ -26,7 +26,6 @@ from everypoint.trackers.live.templates import without_shear
 from everypoint.trackers.live.tracker import advance_all
 from everypoint.trackers.quick.memory import VIEWS
 from everypoint.trackers.quick.past import KeyPast
-from everypoint.trackers.quick.video import flow_threads
 from everypoint.trackers.revisit.memory import ViewMemory
 from everypoint.trackers.selection.candidates import Candidate
 from everypoint.trackers.track_inputs import TrackInputs, needed
@@ -39,6 +38,7 @@ SCALE = f"{KIND} scale"  # a name in the memory
 MAY_BE_TWIN = "may be twin"  # a cue
 FAR_OUTSIDE_PX = 12.0  # of a pass, beyond the edge of the frame
 REGION_VIEWS = 2**32  # numbers of views that are reserved for each step's region
+OBSERVED_AHEAD = 8  # frames whose descriptors are in memory
 MAX_ZOOM = 1.3  # from one region to another, beyond which descriptors no longer match
 
 
@@ -133,11 +133,11 @@ class LivePass:
         starts, begun = np.abs(queries[:, 0].astype(int) - order[0]), np.zeros(0, int)
         xy = scale_index(queries[:, 1:].astype(np.float32), self._flows.size, self._size)
         points: Points | None = None
-        steps, threads = range(starts.min(initial=len(order)), len(order)), flow_threads(self._inputs)
-        observations = in_threads(functools.partial(self._observe, order, past), steps, threads)
+        steps = range(starts.min(initial=len(order)), len(order))
+        observations = in_threads(functools.partial(self._observe, order, past), steps, ahead=OBSERVED_AHEAD)
         for step, seen in zip(steps, observations, strict=True):
             if points is not None:
-                self._advance(points, seen, threads)
+                self._advance(points, seen)
                 revisit(points, seen, memory)
             rows = np.flatnonzero(starts == step)
             if points is None or len(rows):
@@ -146,16 +146,12 @@ class LivePass:
                 memory.add(seen.view, seen.detail)
             yield Passed(order[step], begun, points, points.shape)
 
-    def _advance(self, points: Points, seen: Observation, threads: int) -> None:
+    def _advance(self, points: Points, seen: Observation) -> None:
         """Move the points into a frame. In most frames, those far outside the picture only move with the camera."""
         is_far = points.is_absent & (margin_of(points.xy, seen.size) < -FAR_OUTSIDE_PX)
-        if seen.t % SEARCH_EVERY_FRAMES == 1 or not is_far.any():  # the matches of the frame before may have found them
-            advance_all(points, seen, self._networks.choose, threads)
-            return
+        is_far &= seen.t % SEARCH_EVERY_FRAMES != 1  # the matches of the frame before may have found them
         points.drift(is_far, seen)
-        if not is_far.all():
-            advance_all(near := points.of(~is_far), seen, self._networks.choose, threads)
-            put(points, ~is_far, near)
+        advance_all(points, seen, self._networks.choose, np.flatnonzero(~is_far) if is_far.any() else None)
 
     def _observe(self, order: range, past: KeyPast, step: int) -> Observation:
         """The frame ``order[step]``. The tracker counts steps, so it cannot tell that time may run backwards."""

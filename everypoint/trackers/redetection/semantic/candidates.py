@@ -8,6 +8,7 @@ import numpy as np
 from scipy.ndimage import map_coordinates
 from scipy.special import softmax
 
+from everypoint.base.host.threads import for_each, torch_on_one_thread
 from everypoint.correspondences.features.key_frames import KeyFrame, KeyFrames, unit
 from everypoint.trackers.alignment.appearance import FeatureVolume
 
@@ -42,7 +43,8 @@ def candidates_of(
     shape = *searched.shape, 1 + PEAKS
     found = Candidates(tracked[:, :, None].repeat(1 + PEAKS, 2), np.full(shape, -1.0), np.zeros(shape), np.zeros(shape))
     at_home = {k: np.concatenate(keys.known[k].features()) for k in np.unique(home)}
-    for k in np.flatnonzero(searched.any(1)).tolist():
+
+    def search(k: int) -> None:
         rows = np.flatnonzero(searched[k])
         frame = keys.known[k]
         features = np.concatenate(frame.features())
@@ -58,6 +60,8 @@ def candidates_of(
             distinct, which = np.unique(cells[own], return_inverse=True)
             best = cosines_of(features[distinct], at_home[key]).max(1)[which]
             found.rival[k, rows[own]] = (best - np.vecdot(features[cells[own]], first[rows[own], None])).clip(0)
+
+    for_each(search, np.flatnonzero(searched.any(1)).tolist())
     return found
 
 
@@ -65,9 +69,7 @@ def cosines_of(first: np.ndarray, second: np.ndarray) -> np.ndarray:
     """Of unit vectors [n, C] and [m, C], [n, m]. Unlike numpy's product, its bits do not depend on the threads."""
     import torch
 
-    from everypoint.base.numerics.reproducible import threads
-
-    with threads(1):
+    with torch_on_one_thread():
         return (torch.from_numpy(first) @ torch.from_numpy(second).T).numpy()
 
 

@@ -20,6 +20,7 @@ from scipy.special import expit
 
 from everypoint.base.artifacts.long_tracks import Labels
 from everypoint.base.artifacts.stored_tracks import DOUBTFUL
+from everypoint.base.host.threads import in_threads
 from everypoint.base.track_arrays import (
     TrackArrays,
     TracksWithError,
@@ -104,7 +105,6 @@ class SemanticSearch:
     keys: KeyFrames
     cuts: Sequence[int] = ()
     labels: Labels | None = None
-    threads: int = 1
     visible_above: tuple[tuple[int, int], tuple[float, float]] = VISIBLE_ABOVE
     flows: Flows | None = None
     _shifts: dict[tuple[int, int], np.ndarray] = field(default_factory=dict, init=False)
@@ -116,18 +116,11 @@ class SemanticSearch:
         if not (len(rows) and self.provide(found.columns(rows), queries[rows])):
             return found
         out = TracksWithError(*map(np.array, found))
-        parts = batches(len(rows), POINTS_AT_ONCE)
-
-        def search(part: slice) -> None:
+        if self.flows is None:
+            self._flows.prepare()
+        for part in batches(len(rows), POINTS_AT_ONCE):
             old = out.columns(rows[part])
             out.put(rows[part], self._rated(old, self.matches(old, queries[rows[part]])))
-
-        if self.threads > 1 and self._share_motion():
-            from everypoint.base.numerics.reproducible import side_by_side  # torch is needed for networks only
-
-            list(side_by_side(search, list(parts), "cpu"))
-        else:
-            list(map(search, parts))
         return out
 
     def provide(self, found: TracksWithError, queries: np.ndarray) -> bool:
@@ -135,16 +128,6 @@ class SemanticSearch:
         examples, searched = self._uses(found, queries)
         used = examples.any(1) | binary_dilation(searched.any(1))  # a jump also looks at the key frame where it starts
         return self.keys.provide(np.flatnonzero(used).tolist())
-
-    def _share_motion(self) -> bool:
-        """Compute all flows and shifts; returns whether several threads may then read them."""
-        from everypoint.base.numerics.reproducible import side_by_side
-
-        known = self.keys.known
-        pairs = [(k, other) for k in known for other in (k - 1, k + 1) if other in known]
-        list(side_by_side(lambda pair: self._shifts_between(*pair), pairs, "cpu"))
-        self._flows.prepare(self.threads)
-        return self._flows.is_complete
 
     def lost(self, found: TracksWithError, queries: np.ndarray) -> np.ndarray:
         """The numbers of the points that are searched, in the order of their queries' frames."""
@@ -268,7 +251,8 @@ class SemanticSearch:
             unexplained = np.min([length(first[:, :, None] - last[:, None]) for first, last in ends], axis=0)
             return JUMP_COSINE * np.log1p(unexplained / (JUMP_PX * self._px))
 
-        return cheapest_path(-score, jumps)
+        prices = list(in_threads(jumps, range(1, len(score))))
+        return cheapest_path(-score, lambda k: prices[k - 1])
 
     def _expected(self, xy: np.ndarray, first: int, last: int) -> tuple[np.ndarray, np.ndarray]:
         """Index points [..., 2] of a key frame in its neighbour: by the flows, and by the matches around them."""

@@ -10,8 +10,9 @@ from everypoint.base.host.background import ReadAhead
 
 
 def test_the_result_of_the_job_is_taken_once():
-    ahead = ReadAhead()
-    ahead.start("next", threading.current_thread)
+    ahead, running = ReadAhead(), threading.Event()
+    ahead.start("next", lambda: running.set() or threading.current_thread())
+    running.wait()
     assert ahead.take("next", threading.current_thread) is not threading.current_thread()
     assert ahead.take("next", threading.current_thread) is threading.current_thread()
 

@@ -12,7 +12,7 @@ import pytest
 import torch
 
 from everypoint.base.host import progress, system
-from everypoint.base.host.threads import in_threads, thread_count, thread_limit
+from everypoint.base.host.threads import in_threads, per_thread, thread_count, thread_limit, together
 from everypoint.base.numerics.reproducible import threads as torch_threads
 
 
@@ -94,16 +94,31 @@ def test_an_error_cancels_the_other_items_and_waits_for_them():
 
 @pytest.mark.parametrize("threads", [1, 2])
 def test_items_see_the_callers_context_and_one_thread_of_torch(threads):
-    variable, together = contextvars.ContextVar("variable"), meeting(threads)
+    variable, all_meet = contextvars.ContextVar("variable"), meeting(threads)
     variable.set("set")
 
     def work(item):
-        together(item)
+        all_meet(item)
         return variable.get(), torch.get_num_threads(), thread_count()
 
     with torch_threads(2):
         assert list(in_threads(work, range(4), threads)) == [("set", 1, threads)] * 4
         assert torch.get_num_threads() == 2
+
+
+def test_two_functions_run_at_once_and_only_the_first_reports_progress(monkeypatch):
+    monkeypatch.setattr(progress, "listeners", [(told := []).append])
+    both, own_object = meeting(2), per_thread(object)
+
+    def work(done):
+        progress.tell(done, 10)
+        return both(done), own_object()
+
+    with thread_limit(2):
+        first, second = together(lambda: work(1), lambda: work(2))
+    assert first == (threading.get_ident(), own_object())
+    assert second[1] is not first[1]
+    assert told == [0.1]
 
 
 def _meet():

@@ -8,6 +8,7 @@ import pytest
 from scipy.ndimage import map_coordinates
 
 from everypoint.base.artifacts.flows import FlowStore
+from everypoint.base.host.threads import in_threads
 from everypoint.config.flow import Dis
 from everypoint.config.presets import load_preset
 from everypoint.correspondences.flow.coarse import enlarge, pack
@@ -99,6 +100,16 @@ def test_little_memory_computes_again_and_changes_nothing():
         assert np.array_equal(roomy.sample(*chosen.T, xy), scarce.sample(*chosen.T, xy))
     assert roomy.computed == len(pairs)
     assert 2 * len(pairs) < scarce.computed < 60 * len(pairs)
+
+
+@pytest.mark.slow
+def test_threads_may_read_flows_that_pass_through_a_small_memory():
+    options, frames = Dis(quality="fast", gaps=(1, 2)), shifted_texture(FRAMES, (64, 96))
+    pairs = 10 * [(i, j) for i, targets in plan_pairs(FRAMES, options.gaps).items() for j in targets]
+    roomy, scarce = (live_flows(frames, options, megabytes=room * 4 * 16 * 24 / 1e6) for room in (100, 8))
+    xy = np.random.default_rng(0).uniform(0, 90, (2000, 2)).astype(np.float32)
+    found = list(in_threads(lambda pair: scarce.sample(*pair, xy), pairs, threads=8))
+    assert np.array_equal(found, [roomy.sample(*pair, xy) for pair in pairs])
 
 
 def test_the_first_flows_stay_in_a_small_memory():

@@ -98,8 +98,7 @@ def test_the_compiled_subtraction_agrees_with_opencv(count):
     frames, corner = panning(count)[:, :101, :203], np.zeros(2)
     camera = np.eye(3) + np.random.default_rng(0).normal(size=(count, 3, 3)) * [[0.02, 0.02, 3]] * [[1], [1], [0.01]]
     footage = Footage(lambda numbers: frames[list(numbers)], (101, 203), camera)
-    foreground = Foreground(footage, 0)
-    foreground.blobs(corner, corner + 203, 2)
+    foreground = Foreground(footage, 0, [np.array([corner, (203, 101)], int)])
     views = [footage.view(t, 0, corner, (203, 101)) for t in GAPS if 0 < t < count]
     np.testing.assert_allclose(
         1.0 * foreground._change, difference(frames[0], views), atol=2

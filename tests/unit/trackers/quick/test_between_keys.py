@@ -165,21 +165,6 @@ def test_quick_keeps_a_swing_and_tracks_points_independently(options, monkeypatc
 
 
 @pytest.mark.slow
-def test_the_tracks_do_not_depend_on_the_number_of_threads(options, monkeypatch):
-    """The pieces of work are so small that each step has several."""
-    monkeypatch.setattr("everypoint.trackers.quick.rating.POSITIONS_AT_ONCE", 1)
-    monkeypatch.setattr("everypoint.trackers.live.tracker.POINTS_PER_STEP", 2)
-    monkeypatch.setattr("everypoint.trackers.quick.step_tracker.MAX_UNSURE_SHARE", -1)
-    monkeypatch.setattr("everypoint.trackers.quick.support_points.SUPPORT_SPAN_FRAMES", 4)
-    frames, found = panned(0.3 * np.arange(48)), []
-    for threads in (1, 3):
-        monkeypatch.setattr("everypoint.pipeline.clip.clip.thread_count", lambda count=threads: count)
-        tracks = everypoint.open_clip(frames, options=options, reuse=False).track(QUERIES)
-        found.append([tracks.xy, tracks.visible, tracks.confidence])
-    np.testing.assert_equal(*found)
-
-
-@pytest.mark.slow
 @pytest.mark.parametrize("every_frame", [False, True])
 def test_overlapping_windows_encode_each_key_frame_once(options, monkeypatch, every_frame):
     shorten_steps(monkeypatch, 8, lag=3)

@@ -2,7 +2,6 @@
 
 import itertools
 import tempfile
-import threading
 from collections import Counter
 
 import cv2
@@ -10,6 +9,8 @@ import numpy as np
 import pytest
 
 import everypoint
+from everypoint.base.host.background import ReadAhead
+from everypoint.base.host.threads import thread_limit
 from everypoint.config.presets import load_preset
 from everypoint.correspondences import spill
 from everypoint.correspondences.features import compact
@@ -98,14 +99,16 @@ def test_the_tracks_do_not_depend_on_how_many_frames_are_prepared_at_once(option
     expected, whole = tracked(tracker_of(frames, options)), tracker_of(frames, options, keep=len(frames))
     whole.prepare()
     np.testing.assert_equal(tracked(whole), expected)
-    np.testing.assert_equal(tracked(tracker_of(frames, options, threads=2)), expected)
+    with thread_limit(2):
+        np.testing.assert_equal(tracked(tracker_of(frames, options)), expected)
 
 
 def test_a_second_core_prepares_the_next_step(options, monkeypatch):
-    whitened, threads = compact.whitened, []
-    monkeypatch.setattr(compact, "whitened", lambda *of: threads.append(threading.current_thread()) or whitened(*of))
-    tracked(tracker_of(returning()[0], options | {"focus": False}, threads=2), QUERIES[:1])
-    assert [thread is threading.current_thread() for thread in threads] == [True, False, False, False, False]
+    on_demand, take = [], ReadAhead.take
+    monkeypatch.setattr(ReadAhead, "take", lambda *of: take(*of[:2], lambda: on_demand.append(of[1]) or of[2]()))
+    with thread_limit(2):
+        tracked(tracker_of(returning()[0], options | {"focus": False}), QUERIES[:1])
+    assert on_demand == [0]  # of five steps
 
 
 def test_the_tracks_do_not_depend_on_the_size_of_the_blocks_of_points(options, monkeypatch):
