@@ -32,14 +32,15 @@ def through_device(
     compute: Callable[[Input], Tensor],
     items: Sequence[Item],
     device: torch.device | str,
+    on_cpu: Callable[..., Iterator[np.ndarray]] = side_by_side,
 ) -> Iterator[np.ndarray]:
     """Yield ``compute(prepare(item))`` for each item in order, as an array and without gradients.
 
     With a GPU, other threads ``prepare`` the next inputs on the host, and the next item is queued before a result is
-    yielded. ``compute`` must therefore not wait for the device. On a CPU, several items are computed side by side.
+    yielded. ``compute`` must therefore not wait for the device. On a CPU, ``on_cpu`` computes several items at once.
     """
     if torch.device(device).type == "cpu":
-        return side_by_side(lambda item: compute(prepare(item)).numpy(), items, device)
+        return on_cpu(lambda item: compute(prepare(item)).numpy(), items, device)
     results = map(torch.inference_mode()(compute), in_background(prepare, items, PREPARED_AHEAD))
     return (copied() for copied in one_ahead(map(to_host, results)))
 

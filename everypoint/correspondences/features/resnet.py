@@ -21,7 +21,13 @@ from everypoint.base.host.progress import Progress
 from everypoint.base.networks.reuse import reused
 from everypoint.base.networks.winograd import Winograd
 from everypoint.base.numerics.overlap import through_device
-from everypoint.base.numerics.reproducible import dtype_for, full_precision, replace_layers, replace_pointwise
+from everypoint.base.numerics.reproducible import (
+    dtype_for,
+    full_precision,
+    infer_each,
+    replace_layers,
+    replace_pointwise,
+)
 from everypoint.base.numerics.transfers import upload
 from everypoint.config.cost import Size
 from everypoint.correspondences.features.base import FeatureBackend
@@ -128,7 +134,7 @@ class ResNetFeatures(FeatureBackend):
             return convert(self._cells(*stages).half())
 
         trunk = self.trunk
-        return through_device(lambda t: _image(frames[t], h, w), encode, range(len(frames)), self._device)
+        return through_device(lambda t: _image(frames[t], h, w), encode, range(len(frames)), self._device, infer_each)
 
     def _cells(self, *stages: Tensor) -> Tensor:
         return F.normalize(stages[1][0].permute(1, 2, 0), dim=-1)

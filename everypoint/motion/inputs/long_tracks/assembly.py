@@ -64,7 +64,7 @@ def long_tracks_of(
     tracks = rejoined(replace(tracks, taught=None if taught is None else taught[times]), chained, cuts)
     if tracks.appearance.size and (keys := networks.key_frames()):
         with within(CHAINED, 1):
-            tracks = mended(tracks, chained, networks.chained_images, keys, cuts, threads)
+            tracks = mended(tracks, chained, networks.chained_images, keys, cuts)
     if len(times) == len(appearance):
         return tracks
     return replace(filled(tracks, networks.motion, appearance), taught=taught, luma=luma)

@@ -18,9 +18,7 @@ LEARNED_ABOVE = (8, 40), (0.75, 0.4)  # higher than `VISIBLE_ABOVE` of the searc
 SEARCHED_SHARE = 0.25  # of the tracks, at most
 
 
-def mended(
-    tracks: LongTracks, count: int, images: np.ndarray, keys: KeyFrames, cuts: Sequence[int], threads: int = 1
-) -> LongTracks:
+def mended(tracks: LongTracks, count: int, images: np.ndarray, keys: KeyFrames, cuts: Sequence[int]) -> LongTracks:
     """The tracks with their key frames, in which those of the first ``count`` that move and get lost were searched.
 
     The key frames are stored even if no track is lost. A query may be, and their absence means missing weights.
