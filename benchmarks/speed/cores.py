@@ -29,7 +29,7 @@ from everypoint.trackers.trained.cotracker.install import CURE
 
 CLIP = SHARED / "data" / "davis480_full" / "dog" / "color"
 GRID = 32  # the default, which has 576 points here
-FRAMES = {"quick": 60, "cotracker": 16}  # CoTracker3's time per frame does not fall in a longer clip
+FRAMES = {"quick": 60, "cotracker": 12}  # CoTracker3's time per frame does not fall in a longer clip
 TITLES = {"quick": "`quick`", "cotracker": "CoTracker3"}
 HEADER = ["tracker", "cores", "ms per frame", "times as fast as CoTracker3", "busy cores", "gain", "serial share"]
 
@@ -52,7 +52,7 @@ def time_here(preset: str) -> Timing:
         if preset == "cotracker":
             network = importlib.import_module("cotracker.models.build_cotracker").build_cotracker(window_len=60)
             torch.save(network.state_dict(), weights := Path(folder, "synthetic.pth"))
-            settings["options"] = {"cotracker": {"weights": str(weights)}}
+            settings["options"] = {"weights": str(weights)}
         everypoint.track(CLIP, grid=8, max_frames=6 if preset == "quick" else 2, **settings)
         start, busy = time.perf_counter(), time.process_time()
         everypoint.track(CLIP, grid=GRID, max_frames=FRAMES[preset], **settings)
