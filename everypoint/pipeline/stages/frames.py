@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 
@@ -16,8 +17,9 @@ from everypoint.errors import InputError
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step
 
-VERSION = 4
+VERSION = 5
 PIXELS_VERSION = 1  # counts for expensive stages in place of VERSION: raising it fits all models again
+OBJECTS_VERSION = 4  # counts for objects in place of VERSION, since models depend on them
 
 logger = logging.getLogger(__name__)
 
@@ -68,6 +70,11 @@ def _corrections(step: Step) -> int:
     return int(may_overlap(entry))
 
 
+def _former(_: Step, parts: dict[str, Any]) -> dict[str, Any] | None:
+    """A pickle counted as a whole. Its frames of version 4 stay, because their models would go with them."""
+    return parts | {"pixels": None, "version": 4} if parts["pixels"] else None
+
+
 STAGE = Stage(
     __name__,
     role=Role.DECODING,
@@ -75,6 +82,6 @@ STAGE = Stage(
     shown=("video.json",),
     ignored=_ignored,
     corrections=_corrections,
-    former=lambda _, parts: parts | {"pixels": None} if parts["pixels"] else None,  # a pickle counted as a whole
+    former=_former,
     cost=lambda step: costs.frames(step.video.size, step.video.source_size),
 )

@@ -12,7 +12,7 @@ from everypoint.config.load import read_measure
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.stages.framework.declaration import Role, Stage, UserFile
 
-VERSION = 2
+VERSION = 3
 
 
 def run(*, tracks: Path, options: MeasureOptions, output: Path, file: UserFile | None = None) -> None:

@@ -12,7 +12,7 @@ from everypoint.pipeline.clip.opening import frames_for
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.stages.framework.declaration import Role, Stage
 
-VERSION = 3
+VERSION = 4
 
 
 def run(

@@ -27,7 +27,8 @@ from everypoint.data.assets.fetch import is_at_hand, locate
 from everypoint.data.assets.registry import registry
 from everypoint.errors import AssetError
 from everypoint.pipeline.stages import frames as frames_stage
-from everypoint.pipeline.stages.framework.declaration import CIRCUMSTANCES, Role, Step, stage_named
+from everypoint.pipeline.stages.framework.declaration import CIRCUMSTANCES, Role, Stage, Step, stage_named
+from everypoint.pipeline.stages.framework.misread import was_misread
 from everypoint.pipeline.stages.framework.video import source_files
 from everypoint.trackers.bundled import VARIABLE as TRAINED
 
@@ -84,6 +85,7 @@ class Keys:
             "shot": step.arguments.get("shot") if stage.role is Role.DECODING else shot_of(inputs),
             "files": _files(step) if self._reads_clips else None,
             "pixels": step.video.pixel_content() if self._reads_clips and stage.folder == "frames" else None,
+            "misread": self._reads_clips and stage.folder == "frames" and was_misread(step.entry),
             "weights": methods.weights,
             "plugins": methods.plugins,
             "inputs": self._inputs(step, inputs),
@@ -100,7 +102,7 @@ class Keys:
         stage, found = step.stage, {}
         for name, keys in inputs.items():
             if name in ("frames", "meta"):
-                found["frames"] = [_pixels(keys[0]) if stage.role is Role.EXPENSIVE else keys[0].digest]
+                found["frames"] = [_frames_for(stage, keys[0])]
             elif name not in stage.unkeyed and (name != "objects" or self._objects is None):
                 found[name] = list(dict.fromkeys(key.digest.partition("-")[0] for key in keys))
         if self._objects and "objects" in stage_named(stage.folder).input_names:
@@ -111,6 +113,16 @@ class Keys:
 def shot_of(inputs: Mapping[str, list[Key]]) -> int:
     """The number of the shot that results with these keys belong to; 0 for a whole video."""
     return max((keys[0].parts.get("shot", 0) for keys in inputs.values()), default=0)
+
+
+def _frames_for(stage: Stage, frames: Key) -> str:
+    """The digest by which frames count in the key of a stage. A new version of their stage outdates no model."""
+    if stage.role is Role.EXPENSIVE:
+        return _pixels(frames)
+    if stage.folder != "objects" or "version" not in frames.parts:
+        return frames.digest
+    corrections = max(0, frames.parts["version"] - frames_stage.VERSION)
+    return Key.of({**frames.parts, "version": frames_stage.OBJECTS_VERSION + corrections}, {}).digest
 
 
 def _pixels(frames: Key) -> str:

@@ -7,6 +7,8 @@ import tifffile
 from PIL import Image
 
 from everypoint.data.video.sources.discover import only_entry
+from everypoint.pipeline.plan.make import make_plan
+from everypoint.pipeline.stages.framework.keys import Keys
 from everypoint.pipeline.stages.framework.misread import was_misread
 from tests.unit.data.video.clips import encode, pattern
 from tests.unit.data.video.decoding.test_stack_axes import with_clean_aperture
@@ -54,3 +56,14 @@ def test_videos(tmp_path):
     whole = with_clean_aperture(tmp_path / "whole.mov", (240, 320))  # as an iPhone writes it
     paths = cropped, tmp_path / "cropped.mkv", whole, encode(tmp_path / "plain.mkv", pattern(3))
     assert [was_misread(only_entry(path)) for path in paths] == [True, True, False, False]
+
+
+def test_only_the_model_of_a_misread_stack_gets_a_new_key(tmp_path, monkeypatch):
+    for name, shape in (("plain", (6,)), ("channels", (6, 2))):
+        axes = "TCYX" if name == "channels" else "TYX"
+        tifffile.imwrite(tmp_path / f"{name}.tif", np.zeros((*shape, 16, 20), np.uint8), metadata={"axes": axes})
+    plan = make_plan({"videos": str(tmp_path), "results": str(tmp_path / "results"), "methods": ["motion-model"]}, "c")
+    steps = [plan.step(name, "optimize", "motion-model") for name in ("plain", "channels")]
+    keys = [Keys().of(step).digest for step in steps]
+    monkeypatch.setattr("everypoint.pipeline.stages.framework.keys.was_misread", lambda _: False)
+    assert [Keys().of(step).digest == key for step, key in zip(steps, keys, strict=True)] == [True, False]
