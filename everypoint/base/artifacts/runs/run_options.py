@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import functools
 import logging
+import os
 from pathlib import Path
 from typing import Any
 
 from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.runs.locations import Locations
 from everypoint.config.load import parse_config
 from everypoint.config.presets import built_in_names, existing_options, load_preset
 from everypoint.config.reading.checking import deep_merge
@@ -28,9 +30,8 @@ logger = logging.getLogger(__name__)
 def save_run_options(results: Path, config: Config) -> None:
     """Write the options of a run that differ from the defaults and affect its results."""
     options = config.model_dump(mode="json", exclude=OF_THE_MACHINE, exclude_defaults=True)
-    options |= (
-        {"store": str(Path(config.store).expanduser().absolute())} if config.store else {}
-    )  # for everypoint clean
+    if config.store:  # for everypoint clean; relative to the results, with which it may be moved
+        options["store"] = Locations(results / FILE).stored(os.path.abspath(os.path.expanduser(config.store)))
     atomic.write_json(results / FILE, options | {"methods": list(config.methods)})  # whose default depends on variants
 
 

@@ -87,8 +87,9 @@ def _stores_of(results: Path) -> list[Store]:
     """The store inside a folder of results, and the one that its last run has shared."""
     shared = (recall(results / run_options.FILE, dict[str, Any]) or {}).get("store")
     stores = [Store.of(results)] if not Store.of(results).root.is_symlink() else []
-    if isinstance(shared, str) and results.resolve() in dict(Store(Path(shared)).users()):
-        stores.append(Store(Path(shared)))
+    if isinstance(shared, str):
+        store = Store(Path(os.path.abspath(results / shared)))
+        stores += [store] if results.resolve() in dict(store.users()) else []
     return list({store.root.resolve(): store for store in stores}.values())
 
 
