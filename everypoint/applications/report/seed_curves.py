@@ -34,7 +34,7 @@ def by_time(videos: Sequence[VideoReport], runs: Runs, mode: str) -> list[Series
 def convergence(videos: Sequence[VideoReport], runs: Runs, *, in_seconds: bool = False) -> list[Series]:
     """AJ in percent during training, against the step or against the mean seconds per video until that step.
 
-    Only videos with scores of all scored runs count, so that the methods can be compared. A fit that has ended keeps
+    A video counts only if every run that was scored covers it, so that methods can be compared. A finished fit keeps
     its last score. Temporal windows add their seconds.
     """
     names = [run for own in runs.values() for run in own]
@@ -42,7 +42,8 @@ def convergence(videos: Sequence[VideoReport], runs: Runs, *, in_seconds: bool =
     scored = [{run: curve for run, rows in log.items() if len(curve := _scores_of(rows))} for log in logs]
     scored_runs = {run for curves in scored for run in curves}
     common = [curves for curves in scored if curves.keys() == scored_runs]
-    return _series(runs, {run: _mean([curves[run] for curves in common]) for run in scored_runs}, 2 * in_seconds)
+    means = {run: _mean([curves[run] for curves in common]) for run in scored_runs}
+    return _series(runs, means, x_column=2 if in_seconds else 0)
 
 
 def held_out_errors(video: VideoReport, runs: Runs) -> tuple[list[Series], str]:

@@ -66,11 +66,14 @@ class MissedMotion:
         return self._weighted(self._missed_in_frames, starts, weight * suspects[:, None], self._tracks.frames)
 
     def _weighted(self, test: Test, starts: np.ndarray, weight: np.ndarray, columns: int) -> np.ndarray:
-        """The weighted sums [columns, N] of a test of ``starts`` [N, K], which number a track and a frame each."""
-        sums, counts = np.zeros((len(starts), columns), np.float32), weight > 0
-        if counts.any():
-            distinct, index = np.unique(starts[counts], return_inverse=True)
-            weights = csr_array((weight[counts], (np.nonzero(counts)[0], index)), (len(starts), len(distinct)))
+        """The weighted sums [columns, N] of a test over the K neighbours of each query.
+
+        ``starts`` [N, K] are ``track * T + frame``, so that a neighbour of several queries is tested once.
+        """
+        sums, is_used = np.zeros((len(starts), columns), np.float32), weight > 0
+        if is_used.any():
+            distinct, index = np.unique(starts[is_used], return_inverse=True)
+            weights = csr_array((weight[is_used], (np.nonzero(is_used)[0], index)), (len(starts), len(distinct)))
             sums += weights @ test(*np.divmod(distinct, self._tracks.frames))
         return sums.T.clip(max=1)
 
@@ -86,7 +89,7 @@ class MissedMotion:
         return self._is_missed(rows, i, (self._shown(rows) * (1 + gaps)).argmax(1))[:, None]
 
     def _missed_in_frames(self, rows: np.ndarray, i: np.ndarray) -> np.ndarray:
-        """The same [n, T] for all frames. While a track is occluded, it counts as when it was last seen."""
+        """The same [n, T] for all frames. While a track is occluded, it is_used as when it was last seen."""
         shown, frames = self._shown(rows), np.arange(self._tracks.frames)
         missed, (which, j) = np.zeros_like(shown), np.nonzero(shown)
         missed[shown] = self._is_missed(rows[which], i[which], j)

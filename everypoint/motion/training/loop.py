@@ -103,7 +103,7 @@ class Fitting(Loop):
         return _copied(self.trainer.state() | self._own_state()) | {"step": step, "rows": list(self.rows)}
 
     def step(self, step: int) -> bool:
-        if self.rows and (self._is_up(self.rows[-1]["seconds"]) or self._is_stuck()):  # rows survive a resume
+        if self.rows and (self._is_out_of_time(self.rows[-1]["seconds"]) or self._is_stuck()):  # rows survive a resume
             self._show_pictures(step - 1, self.rows[-1]["seconds"], forced=True)
             return False
         terms, phase = self.trainer.step(step - 1), repr(self.trainer.last_phase)
@@ -115,7 +115,7 @@ class Fitting(Loop):
             self._sums[name] = self._sums.get(name, 0) + value
         seconds = time.monotonic() - self._started
         is_last, snapshot = step == self.options.steps, self._snapshots and self._snapshots.is_due(step)
-        if is_last or step % self.options.log_every == 0 or self._is_up(seconds):
+        if is_last or step % self.options.log_every == 0 or self._is_out_of_time(seconds):
             self._row(step, seconds)
             self._show_pictures(step, seconds, forced=bool(is_last or snapshot))
         elif snapshot:
@@ -124,7 +124,7 @@ class Fitting(Loop):
         self._progress.advance()
         return True
 
-    def _is_up(self, seconds: float) -> bool:
+    def _is_out_of_time(self, seconds: float) -> bool:
         return seconds >= (self.options.max_seconds or math.inf)
 
     def _is_stuck(self) -> bool:
@@ -135,8 +135,11 @@ class Fitting(Loop):
         errors = [row["error"] for row in self.rows if not math.isnan(row.get("error", math.nan))]  # NaN: not measured
         return len(errors) > patience and min(errors[-patience:]) >= min(errors[:-patience])
 
-    def _judge(self, row: dict[str, Any]) -> None:
-        """Raise :class:`CollapseError` if a new row shows a collapse. That of a few frames shows only in the loss."""
+    def _check_for_collapse(self, row: dict[str, Any]) -> None:
+        """Record a new row of the log, and raise :class:`CollapseError` if it shows a collapse.
+
+        The held-out error is a median, so the collapse of a few frames shows only in the loss.
+        """
         first, loss = float(self._phase_loss), _own_loss(row)
         if loss > self.trainer.max_loss_rise * max(first, 1):
             raise CollapseError(f"the loss rose from {first:.1f} to {loss:.1f}")
@@ -160,7 +163,7 @@ class Fitting(Loop):
         row, self._sums = {name: float(value) / count for name, value in self._sums.items()}, {}
         self.require_finite(math.isfinite(row["loss"]) and trainer.is_finite(), step)
         row |= {"seconds": round(seconds, 3), "learning_rate": trainer.rates[0]} | trainer.held_out_errors()
-        self._judge({"step": step, **row})
+        self._check_for_collapse({"step": step, **row})
         row |= self._snapshot(step) | ({RETRIES: self._retries} if self._retries else {})
         self.rows.append({"step": step, "phase_start": self._phase_start, **row})
         apart = "; moving points {error_moving:.2f}, still ones {error_still:.2f}" if "motion" in row else ""
@@ -171,7 +174,7 @@ class Fitting(Loop):
         self._show_scalars(step, row)
 
     def _snapshot_row(self, step: int, seconds: float) -> None:
-        """Append the row of a snapshot between two regular ones. A held-out error here would change the fit's end."""
+        """Append the row of a snapshot between two regular ones. A held-out error in it could stop the fit early."""
         self.require_finite(self.trainer.is_finite(), step)
         values = self._snapshot(step)
         self.rows.append({"step": step, "phase_start": self._phase_start, "seconds": seconds, **values})

@@ -37,7 +37,9 @@ def convergence(videos: Sequence[VideoReport], style: Style, *, in_seconds: bool
     """AJ during training."""
     series = seed_curves.convergence(videos, style.experiment.runs, in_seconds=in_seconds)
     if not series:
-        raise NoData("No fit was scored during its training. Set optimize.score_every before a model is fitted.")
+        raise NoData(
+            "No video has scores during the training of every model. Set optimize.score_every for all of them."
+        )
     figure = _figure(style, 1.9, series)
     axes = figure.subplots()
     _draw(axes, series, style)

@@ -90,7 +90,7 @@ def by_video(table: Comparison, style: Style) -> Figure:
     if is_named:
         all_axes[0].set_yticks(range(1, len(videos) + 1), [shortened(videos[k].name, 18) for k in order])
     else:
-        all_axes[0].set_ylabel("videos, ranked by the baseline's score")
+        all_axes[0].set_ylabel("videos, from the best to the worst")
     return figure
 
 

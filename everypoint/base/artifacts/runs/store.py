@@ -13,7 +13,7 @@ import os
 import secrets
 import shutil
 import stat
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -62,7 +62,7 @@ class Store:
         return os.access(os.path.join(self.root, ENTRIES, stage, digest, KEY_FILE), os.R_OK)
 
     def verified(self, stage: str, digest: str) -> Key | None:
-        """The key file of a result whose files are intact, or None.
+        """Check the hashes of a stored result. Returns its key file if all files are intact, and otherwise None.
 
         A damaged result is set aside, if this user may do so. One that may not be read is left alone.
         """
@@ -201,7 +201,7 @@ def _may_read(entry: Path) -> bool:
     return os.access(entry, os.R_OK | os.X_OK) and all(os.access(path, os.R_OK) for path in entry.rglob("*"))
 
 
-def _transfer(source: Path, target: Path, names: Iterable[str], *, may_link: bool) -> None:
+def _transfer(source: Path, target: Path, names: Collection[str], *, may_link: bool) -> None:
     """Copy files. Large results become hard links instead, if they may and the file system can."""
     links = may_link and sum((source / name).stat().st_size for name in names) >= LINK_BYTES
     for name in names:

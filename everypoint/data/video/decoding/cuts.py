@@ -100,7 +100,10 @@ class CutDetector:
         return np.flatnonzero(is_cut).tolist()
 
     def interruptions(self, threshold: float) -> list[list[int]]:
-        """The first frame and the end of each absence of the view that turns blank abruptly or looks like a cut."""
+        """[start, stop) of each stretch in which the view disappears and then returns.
+
+        A stretch counts if its picture turns blank abruptly, or if it looks like a cut.
+        """
         is_cut = self.scores() > threshold
         absences = self._returns.absences.items()
         return [[of.start, of.stop] for of, is_blank in absences if is_blank or is_cut[of.start : of.stop + 1].any()]

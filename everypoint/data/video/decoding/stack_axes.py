@@ -40,8 +40,8 @@ def axes_of(file: Any) -> Axes:
     return list(zip(series.axes, series.shape, strict=True))
 
 
-def split(axes: Axes, page_size: int, name: str) -> tuple[Axes, str]:
-    """The axes along which pages follow each other, and the letter of the axis that the samples of a pixel form."""
+def page_axes(axes: Axes, page_size: int, name: str) -> tuple[Axes, str]:
+    """The axes that run across the pages of a file, and the letter of the axis of channels within a page."""
     outer, inner = [axis for axis in axes if axis[1] > 1], list[tuple[str, int]]()
     while outer and length_of(inner) < page_size:
         inner.append(outer.pop())

@@ -250,7 +250,7 @@ def _by_axes(path: Path) -> tuple[list[Page], list[str]]:
         raise InputError(f"{name} cannot be read", why, "put that file beside it, and keep the original names")
     with _pages_in(path, for_axes=True) as pages:
         first, stored = pages.first, pages.parent.filehandle.size
-        axes, of_samples = stack_axes.split(stack_axes.axes_of(pages.parent), first.size, name)
+        axes, of_samples = stack_axes.page_axes(stack_axes.axes_of(pages.parent), first.size, name)
         axes = ome.axes_of(header.fields, header.samples) if header.ome else axes
         if len(images) == 1 and first.is_final:  # as ImageJ writes files from 4 GB on, and MetaMorph all
             count = min(stack_axes.length_of(axes), (stored - first.dataoffsets[0]) // first.nbytes, MAX_PAGES)

@@ -80,7 +80,8 @@ def likely_order(stems: Sequence[str]) -> tuple[list[int], str] | None:
     """The order of names that may be a clock, with the value of ``frames.clock`` that reads them so.
 
     None unless that differs from the order of their numbers, as after midnight or at the end of a month. It must also
-    be plausible: the names have a month's name or a date with a time, or are as close there as elsewhere.
+    be plausible: the names have a month's name or a date with a time, or the gap in time where the numbers
+    wrap around is at most twice the largest other gap.
     """
     for option in ("names", "day-month"):
         if clock := clock_in(stems, option):
