@@ -12,7 +12,7 @@ from typing import NamedTuple
 import numpy as np
 
 from everypoint.base.artifacts import atomic
-from everypoint.base.artifacts.scratch import scratch_folder
+from everypoint.base.artifacts.runs.scratch import scratch_folder
 from everypoint.config.cost import SPILL_BYTES
 from everypoint.correspondences.flow.kept_flows import KeptFlows
 from everypoint.errors import ArtifactError, ResourceError

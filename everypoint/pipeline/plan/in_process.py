@@ -18,8 +18,8 @@ from everypoint.applications.segmentation.objects import Objects
 from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.base.artifacts.long_tracks import labels_key
 from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
+from everypoint.base.artifacts.runs.scratch import scratch_folder
 from everypoint.base.artifacts.runs.store import Store
-from everypoint.base.artifacts.scratch import scratch_folder
 from everypoint.base.host.threads import thread_count
 from everypoint.base.numerics.modes import default_modes
 from everypoint.config.extensions.functions import passed_functions

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 from pathlib import Path
 
-from everypoint.base.artifacts.scratch import scratch_folder
+from everypoint.base.artifacts.runs.scratch import scratch_folder
 from everypoint.base.host import system
 from everypoint.base.host.worker import Worker, WorkerEndedError
 from everypoint.errors import ResourceError, shown

@@ -15,9 +15,9 @@ from everypoint.base.artifacts.atomic import disk_error
 from everypoint.base.artifacts.runs import run_options
 from everypoint.base.artifacts.runs.key import DIGITS, EARLIER, KEY_FILE, UNFINISHED, load_key
 from everypoint.base.artifacts.runs.result import KEYED
+from everypoint.base.artifacts.runs.scratch import remove_abandoned
 from everypoint.base.artifacts.runs.set_aside import FOLDER, remove
 from everypoint.base.artifacts.runs.store import REPLACED, USERS, Store
-from everypoint.base.artifacts.scratch import remove_abandoned
 from everypoint.data.video.cache import recall
 from everypoint.errors import InputError, ResourceError, shown, some
 from everypoint.pipeline.dataset.assignment import Assignment

@@ -20,7 +20,7 @@ from rich.console import Console
 from everypoint.base.artifacts.atomic import free_bytes
 from everypoint.base.artifacts.runs import events
 from everypoint.base.artifacts.runs.result import record_path
-from everypoint.base.artifacts.scratch import scratch_folder
+from everypoint.base.artifacts.runs.scratch import scratch_folder
 from everypoint.base.host import system
 from everypoint.base.host.system import handling
 from everypoint.errors import ResourceError
