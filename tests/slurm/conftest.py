@@ -58,6 +58,7 @@ class SlurmWorkflow(Workflow):
         # the profile as it is; only the pauses that spare a large cluster's controller are shorter
         start += [
             *self.profile,
+            "--printshellcmds",
             "--slurm-init-seconds-before-status-checks",
             "1",
             "--latency-wait",
@@ -138,7 +139,8 @@ class SlurmWorkflow(Workflow):
             elif match := re.match(r"^    jobid: (\d+)$", line):
                 number = match[1]
             elif match := WILDCARDS.match(line):
-                names[number] = " ".join([rule, *(part.split("=")[1] for part in match[1].split(", "))])
+                values = (part.split("=")[1] for part in match[1].split(", ") if not part.startswith("key="))
+                names[number] = " ".join([rule, *values])
             elif match := SUBMITTED.match(line):
                 ids.setdefault(match[1], []).append(match[2])
         return [found for number, tries in ids.items() if names.get(number) == job for found in tries]
@@ -161,8 +163,8 @@ class SlurmWorkflow(Workflow):
 
     def steps_saved(self, video: str) -> list[int]:
         """Steps of the checkpoints that lie there."""
-        folder = self.results / video / "optimize" / "motion-model" / "checkpoints"
-        return sorted(int(path.stem.split("-")[1]) for path in folder.glob("checkpoint-*.json"))
+        folder = self.results / video / "optimize" / "motion-model"
+        return sorted(int(path.stem.split("-")[1]) for path in folder.glob(".*/checkpoints/checkpoint-*.json"))
 
     def is_optimising(self, video: str, after: int = 0) -> bool:
         """Whether an optimisation is at work and has saved something past a step."""

@@ -23,7 +23,7 @@ def test_windows_run_side_by_side_and_a_killed_one_runs_again_alone(workspace):
     folder.until(lambda: set(jobs) <= {job for job, *_ in folder.cluster.jobs("running")}, "both windows to run")
     unfinished = folder.results / "clip/window/motion-model"
     folder.until(
-        lambda: any(unfinished.glob("unfinished-*-2of2/**/checkpoint-*.json")), "the second window to be trained"
+        lambda: any(unfinished.glob(".*/unfinished-*-2of2/**/checkpoint-*.json")), "the second window to be trained"
     )
     kill_script(folder, jobs[1])
     run = folder.wait()

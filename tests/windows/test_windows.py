@@ -118,7 +118,7 @@ def test_a_run_is_interrupted_and_killed_goes_on_and_then_has_nothing_to_do(fold
 
     def saved() -> int:
         return max(
-            (int(path.stem[-8:]) for path in folder.glob(f"{RESULTS}/*/optimize/*/*/checkpoint-*.json")), default=0
+            (int(path.stem[-8:]) for path in folder.glob(f"{RESULTS}/*/optimize/*/.*/*/checkpoint-*.json")), default=0
         )
 
     configure(folder, checkpoint_seconds=1e9)

@@ -63,13 +63,13 @@ def test_a_killed_optimisation_goes_on(workspace, undisturbed):
     """Killed as soon as a checkpoint lies there, it goes on from that step and ends with the same bytes."""
     expected, _ = undisturbed
     folder = prepare(workspace)
-    checkpoints = folder.results / "scene" / "optimize" / "motion-model" / "checkpoints"
+    fits = folder.results / "scene" / "optimize" / "motion-model"
     process = folder.start(None)
-    while process.poll() is None and not list(checkpoints.glob("checkpoint-*.json")):  # no hidden, unfinished one
+    while process.poll() is None and not list(fits.glob(".*/checkpoints/checkpoint-*.json")):
         with contextlib.suppress(subprocess.TimeoutExpired):
             process.wait(timeout=0.02)
     killed(process)
-    assert not (checkpoints.parent / "model.pt").exists()
+    assert not list(fits.rglob("model.pt"))
     again = folder.finished()
     assert {"frames", "flow", "matches"}.isdisjoint(again.rules)
     assert "resumed after step" in folder.logs()
