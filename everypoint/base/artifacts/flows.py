@@ -46,7 +46,7 @@ def decode_flow(stored: np.ndarray) -> np.ndarray:
     return flow
 
 
-class FlowShardWriter:
+class FlowPartWriter:
     """Write the flows of some source frames of one video. Finished files survive a kill (see FolderWriter).
 
     Args:
@@ -106,12 +106,12 @@ class FlowShardWriter:
 
 
 class FlowStore:
-    """Read the flows of one video from all its shards, one memory-mapped pair at a time.
+    """Read the flows of one video from all its parts, one memory-mapped pair at a time.
 
     File sizes are checked at once, and the hash of a file when it is first read.
 
     Raises:
-        ArtifactError: if a shard is missing or damaged, or belongs to a video of another size.
+        ArtifactError: if a part is missing or damaged, or belongs to a video of another size.
     """
 
     def __init__(self, folders: Sequence[str | os.PathLike[str]]) -> None:
@@ -126,7 +126,7 @@ class FlowStore:
             pairs = atomic.read_json(folder / "pairs.json")
             if self.size not in ((0, 0), tuple(pairs["size"])):
                 raise ArtifactError(
-                    f"{folder} belongs to a video of another size than the other shards", cure="run again"
+                    f"{folder} belongs to a video of another size than the other parts", cure="run again"
                 )
             self.size = tuple(pairs["size"])
             self._targets |= {int(source): targets for source, targets in pairs["targets"].items()}

@@ -46,7 +46,7 @@ def compute_features(
 
 
 def join_features(parts: Sequence[str | os.PathLike[str]], out_path: str | os.PathLike[str]) -> None:
-    """Join the features of several shards, in order, without holding all of them in memory.
+    """Join the features of several parts, in order, without holding all of them in memory.
 
     Raises :class:`ArtifactError` if a part is damaged or was made with other settings than the first.
     """

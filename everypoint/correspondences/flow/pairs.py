@@ -1,4 +1,4 @@
-"""Plan which ordered pairs of frames get a flow, and which of them each shard computes."""
+"""Plan which ordered pairs of frames get a flow, and which of them each part computes."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ def plan_pairs(frames: int, gaps: Gaps) -> dict[int, list[int]]:
     return {i: js for i, js in targets.items() if js}
 
 
-def shard_sources(plan: Mapping[int, Sequence[int]], shard: tuple[int, int]) -> list[int]:
-    """The source frames of shard k of n (k from 0): consecutive frames with about equal numbers of targets.
+def part_sources(plan: Mapping[int, Sequence[int]], part: tuple[int, int]) -> list[int]:
+    """The source frames of part k of n (k from 0): consecutive frames with about equal numbers of targets.
 
-    Each source belongs to exactly one shard, and no shard exceeds its fair share by more than the targets of one
+    Each source belongs to exactly one part, and no part exceeds its fair share by more than the targets of one
     source.
     """
-    k, n = shard
+    k, n = part
     total = sum(len(targets) for targets in plan.values())
     chosen, before = [], 0
     for source in sorted(plan):

@@ -1,4 +1,4 @@
-"""The flow stage: compute and publish the flows of one shard of a video."""
+"""The flow stage: compute and publish the flows of one part of a video."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from everypoint.base.artifacts.flows import FlowShardWriter
+from everypoint.base.artifacts.flows import FlowPartWriter
 from everypoint.base.host.progress import Progress
 from everypoint.config.flow import BLOCK_MB, FlowMethod
 from everypoint.correspondences.flow.base import FlowSession, GroupedFlows
-from everypoint.correspondences.flow.pairs import plan_pairs, shard_sources
+from everypoint.correspondences.flow.pairs import part_sources, plan_pairs
 from everypoint.correspondences.flow.sweeps import source_groups
 
 if TYPE_CHECKING:
@@ -28,12 +28,12 @@ logger = logging.getLogger(__name__)
 def compute_flows(
     frames: np.ndarray,
     options: FlowMethod,
-    shard: tuple[int, int],
+    part: tuple[int, int],
     out_folder: str | os.PathLike[str],
     device: torch.device | str = "cpu",
     source_hash: str = "",
 ) -> int:
-    """Compute the flows of shard (k, n), k from 0, and publish them in ``out_folder``; returns the number of flows.
+    """Compute the flows of part (k, n), k from 0, and publish them in ``out_folder``; returns the number of flows.
 
     If an earlier run was killed, its finished source frames are kept, as long as frames, back-end, weights, options and
     planned pairs are the same. Sources that are computed together form the same groups as in a run without
@@ -42,8 +42,8 @@ def compute_flows(
     Args:
         frames: uint8 [T, H, W, 3] RGB, may be memory-mapped.
         options: the method and its pairs.
-        shard: which part of the source frames.
-        out_folder: the final folder, see :class:`everypoint.base.artifacts.flows.FlowShardWriter`.
+        part: which part of the source frames.
+        out_folder: the final folder, see :class:`everypoint.base.artifacts.flows.FlowPartWriter`.
         device: where networks run.
         source_hash: the hash of the video that the frames come from; only recorded.
 
@@ -51,20 +51,20 @@ def compute_flows(
         EverypointError: the weights are not available, or the disk is full.
     """
     plan, backend = plan_pairs(len(frames), options.gaps), options.open(device)
-    plan = {source: plan[source] for source in shard_sources(plan, shard)}
+    plan = {source: plan[source] for source in part_sources(plan, part)}
     fingerprint = {
         "frames": frames_hash(frames),
         "source": source_hash,
         "backend": backend.describe() if plan else options.kind,
         "pairs": plan,
     }
-    writer = FlowShardWriter(out_folder, fingerprint, tuple(frames.shape[1:3]))
+    writer = FlowPartWriter(out_folder, fingerprint, tuple(frames.shape[1:3]))
     todo = {source for source in plan if not writer.has(source, plan[source])}
     session = backend.open(frames) if todo else None  # do not load a network if everything is finished
     groups = source_groups(plan, session.group_size if isinstance(session, GroupedFlows) else 1)
     remaining = {source: plan[source] for group in groups if todo & group.keys() for source in group}
     total, computed = _pairs(plan), _pairs(remaining)
-    label = f"{options.kind} flow, shard {shard[0] + 1} of {shard[1]}"
+    label = f"{options.kind} flow, part {part[0] + 1} of {part[1]}"
     if session is not None:
         with Progress(total, label, unit="pairs", skipped=total - computed, logger=logger) as progress:
             found = _flows_by_source(session, remaining, progress.advance)
@@ -86,7 +86,7 @@ def _flows_by_source(
 
 
 def _write_in_background(
-    writer: FlowShardWriter, plan: Mapping[int, Sequence[int]], found: Iterable[tuple[int, np.ndarray]]
+    writer: FlowPartWriter, plan: Mapping[int, Sequence[int]], found: Iterable[tuple[int, np.ndarray]]
 ) -> None:
     """Write sources in their order, while the next ones are computed. These may queue up to the size of one file."""
     queue = deque[tuple[Future[None], int]]()  # with the bytes of their flows

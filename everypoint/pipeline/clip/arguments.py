@@ -25,7 +25,7 @@ from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.label_arguments import read_points
 from everypoint.pipeline.clip.mask_arguments import asked_masks
 from everypoint.pipeline.clip.objects import marked_objects
-from everypoint.pipeline.clip.queries import Request, place_points
+from everypoint.pipeline.clip.queries import QuerySet, place_points
 
 if TYPE_CHECKING:
     import torch
@@ -52,8 +52,8 @@ def asked_points(
     refill: bool | int = False,
     objects: Objects | None = None,
     **sampling: Any,
-) -> Request:
-    """Validate the arguments of ``Clip.track`` and convert them to a :class:`Request`.
+) -> QuerySet:
+    """Validate the arguments of ``Clip.track`` and convert them to a :class:`QuerySet`.
 
     ``sampling`` has the further options of the section ``queries``.
     """
@@ -70,9 +70,9 @@ def asked_points(
         raise InputError("points cannot be combined with a grid or a mask", cure="track them in two calls")
     else:
         given = read_points(list(points) if isinstance(points, Iterator) else points, meta, footage.entry)
-        if isinstance(given, Request) and (ids is not None or corrections is not None):
+        if isinstance(given, QuerySet) and (ids is not None or corrections is not None):
             raise InputError("a table or a file of labels has its own ids and corrections", cure="leave them out")
-        request = given if isinstance(given, Request) else _request_of_rows(given, ids, meta)
+        request = given if isinstance(given, QuerySet) else _request_of_rows(given, ids, meta)
     if corrections is None:
         return request
     corrections = Corrections(*(to_numpy(part) for part in corrections if part is not None))
@@ -80,13 +80,13 @@ def asked_points(
     return request._replace(corrections=corrections)
 
 
-def _request_of_rows(points: Any, ids: Sequence[str] | None, meta: VideoMeta) -> Request:
+def _request_of_rows(points: Any, ids: Sequence[str] | None, meta: VideoMeta) -> QuerySet:
     """The request of rows (t, x, y), or of a dictionary of them by name."""
     if isinstance(points, Mapping):
         points, ids = list(points.values()), list(points) if ids is None else ids
     queries = _checked_points(list(map(in_order, points)) if isinstance(points, list) else points, meta)
     _check_unit("these points", queries[:, 1:], meta)
-    return Request(queries, _checked_ids(ids, len(queries)))
+    return QuerySet(queries, _checked_ids(ids, len(queries)))
 
 
 def _check_unit(name: str, xy: np.ndarray, meta: VideoMeta) -> None:

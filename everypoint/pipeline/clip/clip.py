@@ -39,7 +39,7 @@ from everypoint.pipeline.clip.geometry import geometry_for, reconstructed, settl
 from everypoint.pipeline.clip.horizons import track_ahead
 from everypoint.pipeline.clip.objects import checked_objects, segmented, segmented_masks
 from everypoint.pipeline.clip.parts import WholeAnswer
-from everypoint.pipeline.clip.queries import Request
+from everypoint.pipeline.clip.queries import QuerySet
 from everypoint.pipeline.jobs import costs, devices
 from everypoint.pipeline.jobs.device import torch_device
 from everypoint.results import Dense, Geometry, Tracks
@@ -281,7 +281,7 @@ class Clip:
 
     @default_modes()
     def answer(
-        self, request: Request, objects: Objects | None = None, geometry: StoredGeometry | None = None
+        self, request: QuerySet, objects: Objects | None = None, geometry: StoredGeometry | None = None
     ) -> Tracks:
         """Track a validated request, refill its grid, add a model's depth, and constrain tracks to their objects."""
         if request.horizon:
@@ -291,14 +291,14 @@ class Clip:
             return self._finished(objects.label(ahead) if objects else ahead, request, None)
         return self._finished(self._tracked(request, objects, geometry), request, objects)
 
-    def answer_in_parts(self, request: Request, objects: Objects | None, geometry: StoredGeometry | None) -> Growing:
+    def answer_in_parts(self, request: QuerySet, objects: Objects | None, geometry: StoredGeometry | None) -> Growing:
         """The same tracks as they become final. The caller constrains them to its objects, which it may still edit."""
         if self.grows and geometry is None:
             return self.tracker_with(objects).grow(request.queries, request.corrections)
         return WholeAnswer(lambda: self._tracked(request, objects, geometry))
 
     def _tracked(
-        self, request: Request, objects: Objects | None, geometry: StoredGeometry | None
+        self, request: QuerySet, objects: Objects | None, geometry: StoredGeometry | None
     ) -> stored_tracks.Tracks:
         tracker = self.tracker_with(objects)
         found = tracker.track(request.queries, request.ids, request.corrections)
@@ -321,7 +321,7 @@ class Clip:
         return self._object_tracker[1]
 
     def _finished(
-        self, found: stored_tracks.Tracks, request: Request, objects: Objects | None, final: np.ndarray | None = None
+        self, found: stored_tracks.Tracks, request: QuerySet, objects: Objects | None, final: np.ndarray | None = None
     ) -> Tracks:
         """Convert a tracker's result to the public :class:`Tracks`. Both ``answer`` and ``follow`` end here."""
         tracks = replace(Tracks(**vars(found)), frames=self.frames, final=final).with_roles(request.roles)

@@ -15,7 +15,7 @@ from everypoint.config.reading.checking import checked
 from everypoint.data.video.sources.user_files import user_file
 from everypoint.errors import InputError
 from everypoint.pipeline.clip.footage import Footage
-from everypoint.pipeline.clip.queries import Request
+from everypoint.pipeline.clip.queries import QuerySet
 from everypoint.pipeline.clip.runs import parent_of
 from everypoint.pipeline.jobs.device import torch_device
 
@@ -71,7 +71,7 @@ def geometry_for(footage: Footage, given: Geometry | bool | None, objects: Objec
     return given
 
 
-def settled(tracks: Tracks, request: Request, geometry: Geometry, footage: Footage, objects: Objects | None) -> Tracks:
+def settled(tracks: Tracks, request: QuerySet, geometry: Geometry, footage: Footage, objects: Objects | None) -> Tracks:
     """Tracks whose points at rest follow the cameras. Those that a person has corrected or marked as objects stay."""
     from everypoint.applications.reconstruction.at_rest import with_geometry
 

@@ -20,7 +20,7 @@ from everypoint.base.track_arrays import TracksWithError
 from everypoint.config.trackers import WalkPreset
 from everypoint.geometry import queries_to_index, scale_index
 from everypoint.pipeline.clip.footage import Footage
-from everypoint.pipeline.clip.queries import Request
+from everypoint.pipeline.clip.queries import QuerySet
 from everypoint.trackers.chaining.evidence import Cut
 from everypoint.trackers.clip import ClipTracker
 from everypoint.trackers.corrections import with_queries
@@ -39,7 +39,7 @@ FollowWithin = Callable[[np.ndarray, range], TracksWithError]  # queries and fra
 
 
 @without_search()
-def track_ahead(tracker: ClipTracker, footage: Footage, request: Request) -> Tracks:
+def track_ahead(tracker: ClipTracker, footage: Footage, request: QuerySet) -> Tracks:
     """The tracks of a request with a horizon; see :mod:`everypoint.base.artifacts.horizons`."""
     meta, queries, horizon = footage.meta, request.queries, request.horizon
     shape = horizon, len(queries)

@@ -16,10 +16,10 @@ from everypoint.data.points.reading import read_labels
 from everypoint.data.points.table import NAMES, SOURCE_FRAME, Sheet, Table, plain
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError, shown
-from everypoint.pipeline.clip.queries import Request
+from everypoint.pipeline.clip.queries import QuerySet
 
 
-def read_points(points: Any, meta: VideoMeta, entry: Entry | None) -> Request | Any:
+def read_points(points: Any, meta: VideoMeta, entry: Entry | None) -> QuerySet | Any:
     """The request of a file or table of labels. Any other argument is returned as it is.
 
     A table with only the columns t, x and y is an array with named columns, and gives the rows of that array.
@@ -33,7 +33,7 @@ def read_points(points: Any, meta: VideoMeta, entry: Entry | None) -> Request | 
     else:
         labels = read_labels(TABLE_NAME, meta, entry, text)
     check_stride(labels, meta)
-    request = Request(*queries_of(labels, meta), labels.roles)
+    request = QuerySet(*queries_of(labels, meta), labels.roles)
     if not request.ids:
         raise InputError(f"{labels.name} has no label in the frames in use", cure="check start and max_frames")
     return request

@@ -24,7 +24,7 @@ Queries = tuple[np.ndarray, np.ndarray, np.ndarray]  # (t, x, y) float32 [N, 3];
 Masks = Callable[[int], np.ndarray | None]  # the mask [h, w] of a frame in use; None: the whole frame
 
 
-class Request(NamedTuple):
+class QuerySet(NamedTuple):
     """The points that one call tracks."""
 
     queries: np.ndarray  # float32 [N, 3], (t, x, y)
@@ -35,11 +35,11 @@ class Request(NamedTuple):
     horizon: int = 0  # frames through which each point is followed; 0: all
 
 
-def load_request(path: str | Path) -> Request:
+def load_request(path: str | Path) -> QuerySet:
     """The request that the stage queries has written as ``queries.npz``."""
     data = atomic.load_npz(path)
     queries, ids, corrections = queries_in(data)
-    return Request(queries, ids.tolist(), corrections, roles_in(data), refill_in(data), int(data.get("horizon", 0)))
+    return QuerySet(queries, ids.tolist(), corrections, roles_in(data), refill_in(data), int(data.get("horizon", 0)))
 
 
 def grid_shape(size: tuple[int, int], count: int) -> tuple[int, int]:
@@ -129,19 +129,19 @@ def masks_of(path: Path | None, entry: Entry | None, meta: VideoMeta, size: tupl
     return lambda t: foreground(files[used[t]], size or meta.size) if used[t] in files else np.zeros((1, 1), bool)
 
 
-def place_grid(meta: VideoMeta, options: QueryOptions, mask_of: Masks, objects: Objects | None = None) -> Request:
+def place_grid(meta: VideoMeta, options: QueryOptions, mask_of: Masks, objects: Objects | None = None) -> QuerySet:
     """A grid on the objects if there are any, else inside the masks. It refills there if the options tell it to."""
     if objects is not None and objects.names:
         queries, ids, _ = grid_on_objects(objects, options)
         mask_of = objects.labels
     else:
         queries, ids, _ = grid_in_masks(meta, options, mask_of)
-    return Request(queries, ids.tolist(), refill=refill_of(meta, options, mask_of) if options.refill else None)
+    return QuerySet(queries, ids.tolist(), refill=refill_of(meta, options, mask_of) if options.refill else None)
 
 
 def place_points(
     frames: Any, meta: VideoMeta, options: QueryOptions, mask_of: Masks, objects: Objects | None, seed: int
-) -> Request:
+) -> QuerySet:
     """The points that the options choose: random ones, a repeated grid, or the grid of :func:`place_grid`."""
     if not (options.random or options.every):
         return place_grid(meta, options, mask_of, objects)._replace(horizon=options.horizon or 0)
@@ -158,7 +158,7 @@ def place_points(
         ids = [f"random-{number}" for number in range(len(queries))]
     else:
         queries, ids = _repeated_grid(meta, options, mask_of)
-    return Request(queries, ids, horizon=options.horizon or 0)
+    return QuerySet(queries, ids, horizon=options.horizon or 0)
 
 
 def expected_points(options: QueryOptions, frames: int, size: tuple[int, int]) -> int:

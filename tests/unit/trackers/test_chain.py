@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 import everypoint
-from everypoint.base.artifacts.flows import FlowShardWriter, FlowStore
+from everypoint.base.artifacts.flows import FlowPartWriter, FlowStore
 from everypoint.base.artifacts.points import Corrections
 from everypoint.errors import ArtifactError
 from everypoint.trackers.chain import Chain, chain_tracks
@@ -110,7 +110,7 @@ def test_goes_both_ways_from_any_frame(tmp_path, t0):
 
 
 def test_a_point_that_leaves_stays_lost_though_its_flow_leads_back(tmp_path):
-    size, writer = (24, 32), FlowShardWriter(tmp_path / "flow", "there and back", (24, 32))
+    size, writer = (24, 32), FlowPartWriter(tmp_path / "flow", "there and back", (24, 32))
     x_of = [0, 9, 18, 9, 0]
     for i in range(5):
         targets = [j for j in (i - 1, i + 1) if 0 <= j < 5]
@@ -126,7 +126,7 @@ def test_a_point_that_leaves_stays_lost_though_its_flow_leads_back(tmp_path):
 
 
 def test_a_cycle_error_above_the_threshold_is_an_occlusion(tmp_path):
-    size, writer = (24, 32), FlowShardWriter(tmp_path / "flow", "cycle", (24, 32))
+    size, writer = (24, 32), FlowPartWriter(tmp_path / "flow", "cycle", (24, 32))
 
     def right(*pixels: float) -> np.ndarray:
         return np.stack([np.broadcast_to(np.float32([x, 0]), (*size, 2)) for x in pixels])
@@ -141,7 +141,7 @@ def test_a_cycle_error_above_the_threshold_is_an_occlusion(tmp_path):
 
 
 def test_a_flow_that_is_no_number_is_an_occlusion_and_the_track_stays_finite(tmp_path):
-    size, writer = (24, 32), FlowShardWriter(tmp_path / "flow", "nan", (24, 32))
+    size, writer = (24, 32), FlowPartWriter(tmp_path / "flow", "nan", (24, 32))
     flows = np.zeros((1, *size, 2), np.float32)
     holed = flows.copy()
     holed[0, 5, 5] = np.nan

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import numpy as np
 
-from everypoint.base.artifacts.flows import FlowShardWriter, FlowStore
+from everypoint.base.artifacts.flows import FlowPartWriter, FlowStore
 from everypoint.data.scenes.presets import preset
 from everypoint.data.scenes.scene import Scene
 from everypoint.data.scenes.truth import flow, ground_truth, sample_points
@@ -24,7 +24,7 @@ def scene(name: str, frames: int = FRAMES, size: tuple[int, int] = SIZE) -> Scen
 
 def exact_store(made: Scene, folder: Path, gaps: tuple[int, ...] | None = None) -> FlowStore:
     """Exact flows between all frames (or those of the given gaps), rounded to 1/32 px as stored."""
-    writer = FlowShardWriter(folder, "exact", made.size)
+    writer = FlowPartWriter(folder, "exact", made.size)
     for i in range(made.frames):
         targets = [j for j in range(made.frames) if j != i and (gaps is None or abs(i - j) in gaps)]
         writer.write(i, targets, np.stack([flow(made, i, j)[0] for j in targets]))
@@ -34,7 +34,7 @@ def exact_store(made: Scene, folder: Path, gaps: tuple[int, ...] | None = None) 
 
 def constant_store(folder: Path, frames: int, size: tuple[int, int], step: tuple[float, float]) -> FlowStore:
     """A picture that moves by ``step`` px a frame; flows between all frames."""
-    writer = FlowShardWriter(folder, "constant", size)
+    writer = FlowPartWriter(folder, "constant", size)
     for i in range(frames):
         targets = [j for j in range(frames) if j != i]
         writer.write(i, targets, np.stack([np.broadcast_to(np.float32(step) * (j - i), (*size, 2)) for j in targets]))

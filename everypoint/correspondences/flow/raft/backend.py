@@ -46,7 +46,7 @@ SMALLEST_SIDE = 128  # four levels of correlation need 16 cells of 8 pixels
 CACHE_BYTES = 2**30  # memory for encoded frames in a session
 HALVINGS = 3  # how often a call that does not fit in memory is divided by two
 USED = {"iterations", "warm_start", "precision", "batch", "lookup", "volume_gib"}  # options that may touch the last bit
-ADDED = {"refine", "converged_px"}  # count only if they are set, so that earlier releases' shards are resumed
+ADDED = {"refine", "converged_px"}  # count only if they are set, so that earlier releases' parts are resumed
 
 
 def padding(size: tuple[int, int], multiple: int = 8) -> tuple[int, int, int, int]:

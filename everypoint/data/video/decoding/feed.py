@@ -16,7 +16,7 @@ from everypoint.data.video.decoding.containers import CONTAINERS, HEAD, containe
 from everypoint.data.video.decoding.ffmpeg import MAX_RATE, decoder_threads
 from everypoint.data.video.decoding.multipart import regular_parts
 from everypoint.data.video.decoding.pixels import MAX_PIXELS, resize_frame
-from everypoint.data.video.decoding.process import Input, Request
+from everypoint.data.video.decoding.process import Input, WorkerCalls
 from everypoint.errors import InputError
 
 MEMORY_BYTES = 6 * 2**30  # not the usual limit, so a feed has a worker of its own
@@ -48,7 +48,7 @@ class Feed:
     """
 
     def __init__(self, source: Input, chunks: Iterable[bytes], patience: float, *, has_times: bool) -> None:
-        self._request = Request(source, _CALLS, patience, MEMORY_BYTES)
+        self._request = WorkerCalls(source, _CALLS, patience, MEMORY_BYTES)
         self.log, self.has_times = self._request.log, has_times
         self.fps: float | None = None
         self.backlog_seconds = 0.0  # rises while the input waits for the decoder, and falls while there is none

@@ -25,7 +25,7 @@ from everypoint.data.video.decoding.colours import BT709, HDR, Colours, known_co
 from everypoint.data.video.decoding.containers import CONTAINERS, container_of
 from everypoint.data.video.decoding.images import SAMPLES, levels_of
 from everypoint.data.video.decoding.pixels import MAX_PIXELS, check_pixels
-from everypoint.data.video.decoding.process import MEMORY_BYTES, Input, Log, Request
+from everypoint.data.video.decoding.process import MEMORY_BYTES, Input, Log, WorkerCalls
 from everypoint.data.video.paths import UNREADABLE, shown
 from everypoint.data.video.sources.archives.webdataset import span_of
 from everypoint.errors import InputError
@@ -77,10 +77,10 @@ class Stream:
     capture_fps: float | None = None  # the rate of recording that an Android phone has noted
     is_cropped: bool = False  # by its container
 
-    def request(self, calls: dict[str, Any], seconds: float = PROBE_SECONDS) -> Request:
+    def request(self, calls: dict[str, Any], seconds: float = PROBE_SECONDS) -> WorkerCalls:
         """Call methods of :class:`.libav.Source` on this video."""
         memory = max(MEMORY_BYTES, 3 * 2**30 + 96 * self.width * self.height)
-        return Request(input_of(self.path, self.container, self.span, self.number), calls, seconds, memory)
+        return WorkerCalls(input_of(self.path, self.container, self.span, self.number), calls, seconds, memory)
 
     @property
     def decoder(self) -> dict[str, Any]:
@@ -131,7 +131,7 @@ def header_of(path: Path, member: str = "") -> Stream:
     """Like :func:`probe`, without examining frames."""
     span = span_of(path, member) if member else None
     container = container_of(path, span.start if span else 0, member)
-    request = Request(input_of(path, container, span), {"header": {}}, PROBE_SECONDS)
+    request = WorkerCalls(input_of(path, container, span), {"header": {}}, PROBE_SECONDS)
     headers = list(request)
     if not headers or not all(headers[0]["size"]):
         raise _unreadable(shown(path.name), request.log)

@@ -9,7 +9,7 @@ import numpy as np
 from everypoint.data.video.decoding.colours import tone_mapped
 from everypoint.data.video.decoding.ffmpeg import Stream
 from everypoint.data.video.decoding.pixels import check_pixels, over_black, resize_frame
-from everypoint.data.video.decoding.process import Log, Request
+from everypoint.data.video.decoding.process import Log, WorkerCalls
 from everypoint.data.video.paths import shown
 from everypoint.errors import InputError
 
@@ -57,7 +57,7 @@ class FrameStream:
         self.log = Log()
         self.stamps: list[int] = []  # microseconds, one per frame
         self._is_hdr = stream.tone_mapped and not rough
-        self.request: Request | None = None
+        self.request: WorkerCalls | None = None
         self._stopped = False
 
     def __iter__(self) -> Iterator[np.ndarray]:

@@ -322,7 +322,7 @@ class Server:
         av.logging.set_skip_repeated(False)
 
     def answers(self, given: dict[str, Any], calls: dict[str, Any]) -> Iterator[Answer]:
-        """Carry out a :class:`.process.Request`. The last message has the findings, with FFmpeg's logged errors."""
+        """Carry out a :class:`.process.WorkerCalls`. The last message has the findings, with FFmpeg's logged errors."""
         with av.logging.Capture(local=False) as logged:
             findings: dict[str, Any] = {"errors": [], "messages": logged, "damaged": 0, "restarts": 0, "sizes": []}
             # Without genpts, a packet has only the times that its file states. Where transport streams were joined, a

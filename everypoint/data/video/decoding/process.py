@@ -87,7 +87,7 @@ def _take_worker(memory: int) -> _LimitedWorker:
     return _LimitedWorker(memory)
 
 
-class Request:
+class WorkerCalls:
     """Calls of methods of :class:`.libav.Source`. Iterate once to get their messages; ``log`` is then complete.
 
     Args:

@@ -16,7 +16,7 @@ import torch
 
 from everypoint.api import open_clip
 from everypoint.applications.segmentation.sam2 import Sam2
-from everypoint.base.artifacts.flows import FlowShardWriter, FlowStore
+from everypoint.base.artifacts.flows import FlowPartWriter, FlowStore
 from everypoint.base.numerics.reproducible import full_precision
 from everypoint.config.applications.segmentation import Segmentation
 from everypoint.config.depth import DepthAnything, DepthMethod, ZoeDepth
@@ -70,7 +70,7 @@ def _match_filter(scene: TinyScene, device: torch.device) -> Job:
 
     def count() -> np.ndarray:
         with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as temporary:
-            writer = FlowShardWriter(folder := Path(temporary, "flow"), "dis", scene.meta.size)
+            writer = FlowPartWriter(folder := Path(temporary, "flow"), "dis", scene.meta.size)
             for source in range(len(frames)):
                 targets = [target for target in range(len(frames)) if target != source]
                 writer.write(source, targets, session.flows(source, targets))

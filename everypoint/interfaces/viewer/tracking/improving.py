@@ -22,7 +22,7 @@ from everypoint.interfaces.viewer.tracking.board import is_anchored, places_of
 from everypoint.interfaces.viewer.videos import DEFAULT_PRESET, Video
 from everypoint.pipeline.clip.clip import Clip
 from everypoint.pipeline.clip.geometry import geometry_for
-from everypoint.pipeline.clip.queries import Request
+from everypoint.pipeline.clip.queries import QuerySet
 from everypoint.pipeline.clip.runs import run_inputs
 from everypoint.trackers.growing import Growing
 
@@ -64,7 +64,7 @@ class Improver:
         free = [key for key in new if not is_anchored(key)]
         for together in filter(None, [free, anchored if len(free) < len(new) else []]):
             queries, corrections = arrays_of(list(map(places_of, together)))
-            clip, request = self._clip(self._video.preset), Request(queries, together, corrections)
+            clip, request = self._clip(self._video.preset), QuerySet(queries, together, corrections)
             self._groups[tuple(together)] = clip.answer_in_parts(request, self._objects, self._geometry)
         distances = self._distances(wanted, look, within)
         group = min(distances, key=lambda of: (distances[of], is_anchored(of[0])))

@@ -9,7 +9,7 @@ import pytest
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.flows import (
-    FlowShardWriter,
+    FlowPartWriter,
     FlowStore,
     decode_flow,
     encode_flow,
@@ -36,7 +36,7 @@ def file_size(monkeypatch):
 
 def write(folder, sources=(0, 1, 2)):
     """Sources with three flows each."""
-    writer = FlowShardWriter(folder, "test", SIZE)
+    writer = FlowPartWriter(folder, "test", SIZE)
     for source in sources:
         targets = [t for t in range(5) if t != source][-3:] if source > 3 else [t for t in range(4) if t != source]
         writer.write(source, targets, flows(3, source))
@@ -68,7 +68,7 @@ def test_steps_are_exact_up_to_the_ends_of_the_range(value):
 
 
 def test_round_trip_in_the_order_of_the_targets(tmp_path):
-    writer = FlowShardWriter(tmp_path / "s", "test", SIZE)
+    writer = FlowPartWriter(tmp_path / "s", "test", SIZE)
     writer.write(5, [9, 2], flows(2))
     writer.publish()
     store = FlowStore([tmp_path / "s"])
@@ -106,7 +106,7 @@ def test_a_run_that_goes_on_fills_the_same_files(tmp_path, file_size):
     file_size(2 * 3)  # two sources
 
     def work(folder, stop=99):
-        writer = FlowShardWriter(folder, "test", SIZE)
+        writer = FlowPartWriter(folder, "test", SIZE)
         for source in range(5):
             if source == stop:
                 return
@@ -116,7 +116,7 @@ def test_a_run_that_goes_on_fills_the_same_files(tmp_path, file_size):
 
     work(tmp_path / "whole")
     work(tmp_path / "s", stop=3)
-    again = FlowShardWriter(tmp_path / "s", "test", SIZE)
+    again = FlowPartWriter(tmp_path / "s", "test", SIZE)
     assert [again.has(source, [7, 8, 9]) for source in range(5)] == [True, True, False, False, False]
     assert not again.has(0, [7, 8])
     work(tmp_path / "s")
@@ -142,7 +142,7 @@ def test_a_pair_that_was_not_planned_is_one_sentence(tmp_path):
 
 def test_shards_of_different_sizes_are_refused(tmp_path):
     write(tmp_path / "a", (0,))
-    writer = FlowShardWriter(tmp_path / "b", "test", (8, 6))
+    writer = FlowPartWriter(tmp_path / "b", "test", (8, 6))
     writer.write(1, [0], np.zeros((1, 8, 6, 2), np.float32))
     writer.publish()
     with pytest.raises(ArtifactError, match="another size"):
@@ -151,14 +151,14 @@ def test_shards_of_different_sizes_are_refused(tmp_path):
 
 @pytest.mark.parametrize("shape", [(2, *SIZE, 2), (3, 8, 6, 2), (3, *SIZE, 3)])
 def test_flows_of_a_wrong_shape_are_a_defect_of_the_caller(tmp_path, shape):
-    writer = FlowShardWriter(tmp_path / "s", "test", SIZE)
+    writer = FlowPartWriter(tmp_path / "s", "test", SIZE)
     with pytest.raises(ValueError, match="do not fit"):
         writer.write(0, [1, 2, 3], np.zeros(shape, np.float32))
 
 
 def test_a_resumed_writer_knows_sources_with_as_many_targets_only(tmp_path):
-    FlowShardWriter(tmp_path / "s", "test", SIZE).write(0, [1, 2], flows(2))
-    writer = FlowShardWriter(tmp_path / "s", "test", SIZE)
+    FlowPartWriter(tmp_path / "s", "test", SIZE).write(0, [1, 2], flows(2))
+    writer = FlowPartWriter(tmp_path / "s", "test", SIZE)
     assert writer.has(0, [1, 2])
     assert not writer.has(0, [1, 2, 3])
     assert not writer.has(1, [0])

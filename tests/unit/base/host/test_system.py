@@ -13,7 +13,7 @@ from everypoint.base.artifacts import atomic, locks
 from everypoint.base.artifacts.folder import FolderWriter, check_folder
 from everypoint.base.artifacts.runs import events
 from everypoint.base.host import system
-from everypoint.data.video.decoding.process import Input, Request
+from everypoint.data.video.decoding.process import Input, WorkerCalls
 from everypoint.errors import ConfigError, ResourceError
 from everypoint.interfaces.commands.run import watch
 from everypoint.pipeline.plan import driver
@@ -150,7 +150,7 @@ def test_a_program_in_the_working_directory_is_not_found(tmp_path, monkeypatch):
 
 def test_a_child_that_takes_too_much_memory_is_ended_without_limits_of_the_system(monkeypatch):
     monkeypatch.setattr(system, "confine", lambda *_: False)  # as on macOS and Windows
-    request = Request(Input("pipe:0", "mpegts", {}), {"header": {}}, 60, memory=10**6)
+    request = WorkerCalls(Input("pipe:0", "mpegts", {}), {"header": {}}, 60, memory=10**6)
     assert list(request) == []
     assert request.log.reason() == "it needs too much memory"
 

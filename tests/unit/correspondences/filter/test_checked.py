@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from everypoint.base.artifacts.flows import FlowShardWriter, FlowStore
+from everypoint.base.artifacts.flows import FlowPartWriter, FlowStore
 from everypoint.config.matches import MatchOptions
 from everypoint.correspondences.filter.checked import FlowMasks, Rejections, UncheckedTracks, check_flows, check_tracks
 from everypoint.correspondences.filter.video import MatchVideo, feature_maps
@@ -21,7 +21,7 @@ def features_with_another_thing(frames, t, columns):
 
 def test_each_check_rejects_its_own_columns_of_a_flow(tmp_path):
     """Nothing moves. The flow back is wrong in the first 5 columns, and the last 4 show another thing in frame 4."""
-    back, writer = np.zeros((2, *SIZE, 2)), FlowShardWriter(tmp_path / "flows", "", SIZE)
+    back, writer = np.zeros((2, *SIZE, 2)), FlowPartWriter(tmp_path / "flows", "", SIZE)
     back[:, :, :5, 0] = -4
     writer.write(0, [3, 4], np.zeros((2, *SIZE, 2)))  # a gap of 3 is not chained
     for source in (3, 4):

@@ -168,11 +168,11 @@ def test_same_seed_same_table_other_seed_other_rows():
 
 @pytest.mark.slow
 def test_the_order_of_the_shards_does_not_matter(tmp_path):
-    from everypoint.base.artifacts.flows import FlowShardWriter, FlowStore
+    from everypoint.base.artifacts.flows import FlowPartWriter, FlowStore
 
     world = random_world()
     for k, sources in enumerate(([0, 1], [2, 3])):
-        writer = FlowShardWriter(tmp_path / str(k), k, SIZE)
+        writer = FlowPartWriter(tmp_path / str(k), k, SIZE)
         for i in sources:
             writer.write(i, world.targets(i), np.stack([world.flow(i, j) for j in world.targets(i)]))
         writer.publish()

@@ -6,7 +6,7 @@ import math
 
 import numpy as np
 
-from everypoint.base.artifacts.flows import SCALE, FlowShardWriter, FlowStore
+from everypoint.base.artifacts.flows import SCALE, FlowPartWriter, FlowStore
 from everypoint.config.matches import MatchOptions
 
 
@@ -36,7 +36,7 @@ class MemoryStore:
 
 def written(store: MemoryStore, folder) -> FlowStore:
     """The same flows as files (rounded to 1/32 pixel)."""
-    writer = FlowShardWriter(folder, "test", store.size)
+    writer = FlowPartWriter(folder, "test", store.size)
     for i in store.sources():
         writer.write(i, store.targets(i), np.stack([store.flow(i, j) for j in store.targets(i)]))
     writer.publish()

@@ -1,11 +1,11 @@
-"""Pair plans by enumeration, shards by their properties."""
+"""Pair plans by enumeration, parts by their properties."""
 
 from __future__ import annotations
 
 import pytest
 
 from everypoint.config.flow import count_pairs
-from everypoint.correspondences.flow.pairs import plan_pairs, shard_sources
+from everypoint.correspondences.flow.pairs import part_sources, plan_pairs
 
 
 def pairs_of(plan: dict[int, list[int]]) -> set[tuple[int, int]]:
@@ -51,14 +51,14 @@ def test_cost_is_linear_in_frames_at_a_fixed_window():
 @pytest.mark.slow_repeats
 @pytest.mark.parametrize("count", [1, 2, 3, 7, 40])
 @pytest.mark.parametrize("gaps", [gaps for gaps, _ in PLANS])
-def test_shards_are_contiguous_balanced_and_a_partition(gaps, count):
+def test_parts_are_contiguous_balanced_and_a_partition(gaps, count):
     plan = plan_pairs(20, gaps)
-    shards = [shard_sources(plan, (k, count)) for k in range(count)]
-    assert [source for shard in shards for source in shard] == sorted(plan)
+    parts = [part_sources(plan, (k, count)) for k in range(count)]
+    assert [source for part in parts for source in part] == sorted(plan)
     total, largest = sum(map(len, plan.values())), max(map(len, plan.values()))
-    for shard in shards:
-        assert sum(len(plan[source]) for source in shard) <= total / count + largest
+    for part in parts:
+        assert sum(len(plan[source]) for source in part) <= total / count + largest
 
 
-def test_empty_plan_has_empty_shards():
-    assert shard_sources({}, (0, 2)) == []
+def test_empty_plan_has_empty_parts():
+    assert part_sources({}, (0, 2)) == []

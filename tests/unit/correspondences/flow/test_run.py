@@ -1,4 +1,4 @@
-"""The flow stage: shards add up to the whole, a killed run goes on where it stopped, progress is said."""
+"""The flow stage: parts add up to the whole, a killed run goes on where it stopped, progress is said."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from everypoint.base.artifacts import flows
-from everypoint.base.artifacts.flows import FlowShardWriter, FlowStore
+from everypoint.base.artifacts.flows import FlowPartWriter, FlowStore
 from everypoint.base.artifacts.folder import sha256_of
 from everypoint.config.flow import Dis, Raft
 from everypoint.correspondences.flow import stored as run
@@ -22,8 +22,8 @@ OPTIONS = Dis(quality="ultrafast", gaps=(1, 2))
 FRAMES = shifted_texture(6, (48, 64))
 
 
-def compute(folder, *, frames=FRAMES, options=OPTIONS, shard=(0, 1)) -> int:
-    return run.compute_flows(frames, options, shard, folder, "cpu", "abc")
+def compute(folder, *, frames=FRAMES, options=OPTIONS, part=(0, 1)) -> int:
+    return run.compute_flows(frames, options, part, folder, "cpu", "abc")
 
 
 def hashes(folder) -> dict[str, str]:
@@ -43,11 +43,11 @@ def test_flows_arrive_in_the_store(tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("count", [2, 3, 9])
-def test_shards_hold_together_what_one_job_computes(tmp_path, count):
+def test_parts_hold_together_what_one_job_computes(tmp_path, count):
     compute(tmp_path / "whole")
     parts = [tmp_path / f"{k}of{count}" for k in range(count)]
     for k, part in enumerate(parts):
-        compute(part, shard=(k, count))
+        compute(part, part=(k, count))
     whole, union = FlowStore([tmp_path / "whole"]), FlowStore(parts)
     assert union.sources() == whole.sources()
     for i in whole.sources():
@@ -86,7 +86,7 @@ def test_an_interrupted_run_goes_on_and_gives_equal_bytes(tmp_path, monkeypatch)
 
 
 def test_flows_are_computed_while_the_disk_is_busy(tmp_path, monkeypatch):
-    last_began, write, flows_of = threading.Event(), FlowShardWriter.write, DisSession.flows
+    last_began, write, flows_of = threading.Event(), FlowPartWriter.write, DisSession.flows
 
     def noted(self, source, targets):
         if source == len(FRAMES) - 1:
@@ -98,7 +98,7 @@ def test_flows_are_computed_while_the_disk_is_busy(tmp_path, monkeypatch):
         write(self, *given)
 
     monkeypatch.setattr(DisSession, "flows", noted)
-    monkeypatch.setattr(FlowShardWriter, "write", slow)
+    monkeypatch.setattr(FlowPartWriter, "write", slow)
     compute(tmp_path / "flow")
     assert FlowStore([tmp_path / "flow"]).sources() == list(range(len(FRAMES)))
 
@@ -119,7 +119,7 @@ def test_an_interrupted_group_is_computed_whole_and_gives_equal_bytes(tmp_path, 
     monkeypatch.setattr(flows, "BLOCK_MB", 0.0)  # a file a source
     frames = shifted_texture(7, (40, 48))
     assert compute(tmp_path / "undisturbed", frames=frames, options=raft) == 2 * (6 + 5 + 4)
-    written, write = [], FlowShardWriter.write
+    written, write = [], FlowPartWriter.write
 
     def failing(self, source, *given):
         if len(written) == finished:
@@ -128,12 +128,12 @@ def test_an_interrupted_group_is_computed_whole_and_gives_equal_bytes(tmp_path, 
         write(self, source, *given)
 
     with monkeypatch.context() as patch:
-        patch.setattr(FlowShardWriter, "write", failing)
+        patch.setattr(FlowPartWriter, "write", failing)
         with pytest.raises(KeyboardInterrupt):
             compute(tmp_path / "flow", frames=frames, options=raft)
     before, finished = list(written), 99
     with monkeypatch.context() as patch:
-        patch.setattr(FlowShardWriter, "write", failing)
+        patch.setattr(FlowPartWriter, "write", failing)
         computed = compute(tmp_path / "flow", frames=frames, options=raft)
     assert sorted(written) == list(range(7))  # none was written twice
     groups = [{0, 1, 2}, {3, 4, 5}, {6}]
@@ -151,9 +151,9 @@ def test_what_goes_through_a_network_together_does_not_depend_on_what_was_finish
         return calls(group, *given, **named)
 
     monkeypatch.setattr("everypoint.correspondences.flow.raft.backend.calls", noted)
-    monkeypatch.setattr(FlowShardWriter, "has", lambda self, source, targets: source in (0, 1, 2, 3))
-    monkeypatch.setattr(FlowShardWriter, "write", lambda *given: None)
-    monkeypatch.setattr(FlowShardWriter, "publish", lambda self: None)
+    monkeypatch.setattr(FlowPartWriter, "has", lambda self, source, targets: source in (0, 1, 2, 3))
+    monkeypatch.setattr(FlowPartWriter, "write", lambda *given: None)
+    monkeypatch.setattr(FlowPartWriter, "publish", lambda self: None)
     compute(tmp_path / "flow", frames=shifted_texture(7, (40, 48)), options=raft)
     assert [list(group) for group in seen] == [[3, 4, 5], [6]]
 
@@ -165,7 +165,7 @@ def test_what_goes_through_a_network_together_does_not_depend_on_what_was_finish
         {"frames": FRAMES[::-1]},
         {"options": OPTIONS.model_copy(update={"quality": "fast"})},
         {"options": OPTIONS.model_copy(update={"composed": 2})},
-        {"shard": (0, 2)},
+        {"part": (0, 2)},
     ],
 )
 def test_an_interrupted_run_of_other_work_is_not_taken_over(tmp_path, monkeypatch, change):
@@ -189,8 +189,8 @@ def test_one_frame_has_no_flows_and_an_artifact_all_the_same(tmp_path):
 
 def test_the_end_is_said_in_the_log(tmp_path, caplog):
     caplog.set_level(logging.INFO)
-    compute(tmp_path / "flow", shard=(1, 2))
-    assert any("dis flow, shard 2 of 2" in line and "pairs in" in line for line in caplog.messages)
+    compute(tmp_path / "flow", part=(1, 2))
+    assert any("dis flow, part 2 of 2" in line and "pairs in" in line for line in caplog.messages)
 
 
 def test_the_hash_of_frames_sees_pixels_and_shape():

@@ -83,7 +83,7 @@ def test_playlists_under_another_name_open_nothing(tmp_path, secret, listener, k
 
 
 def test_text_never_reaches_ffmpeg(tmp_path, monkeypatch):
-    monkeypatch.setattr(ffmpeg, "Request", lambda *_, **__: pytest.fail("FFmpeg has opened it"))
+    monkeypatch.setattr(ffmpeg, "WorkerCalls", lambda *_, **__: pytest.fail("FFmpeg has opened it"))
     for name, text in PLAYLISTS.items():
         path = tmp_path / f"{name}.mp4"
         path.write_text(text)

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 from scipy.ndimage import map_coordinates
 
-from everypoint.base.artifacts.flows import FlowShardWriter, FlowStore
+from everypoint.base.artifacts.flows import FlowPartWriter, FlowStore
 from everypoint.config.tracking.walk import WalkOptions
 from everypoint.trackers.alignment.appearance import ALIKE_COSINE, Appearance, FeatureVolume
 from everypoint.trackers.chain import chain_tracks
@@ -109,7 +109,7 @@ def test_a_store_without_some_intervals_is_enough(made, queries, tmp_path):
 
 def test_the_cheapest_way_is_taken(tmp_path):
     """Against all ways by brute force: three frames, errors known, no occlusion."""
-    size, writer = (16, 24), FlowShardWriter(tmp_path / "flow", "ways", (16, 24))
+    size, writer = (16, 24), FlowPartWriter(tmp_path / "flow", "ways", (16, 24))
     errors = {(0, 1): 0.6, (1, 2): 0.5, (0, 2): 0.8}  # 0 -> 1 -> 2 costs 0.36 + 0.25 + 2 c, 0 -> 2 costs 0.64 + c
     place = {(0, 1): 3.0, (1, 2): 3.0, (0, 2): 7.0}
     for i in range(3):
@@ -131,7 +131,7 @@ def test_the_cheapest_way_is_taken(tmp_path):
 
 def test_among_hidden_arrivals_the_cheapest_counts_to_the_last_digit(tmp_path):
     """A difference of 0.01 in cost decides, also between arrivals of which none holds."""
-    size, writer = (16, 24), FlowShardWriter(tmp_path / "flow", "ways", (16, 24))
+    size, writer = (16, 24), FlowPartWriter(tmp_path / "flow", "ways", (16, 24))
     place = {(0, 1): 2.0, (1, 2): 2.0, (0, 2): 9.0}
     for i in range(3):
         targets = [j for j in range(3) if j != i]
@@ -159,7 +159,7 @@ def test_goes_both_ways_from_any_frame(tmp_path, t0):
 
 
 def test_flows_that_are_no_numbers_leave_finite_tracks(tmp_path):
-    size, writer = (16, 24), FlowShardWriter(tmp_path / "flow", "nan", (16, 24))
+    size, writer = (16, 24), FlowPartWriter(tmp_path / "flow", "nan", (16, 24))
     for i in range(4):
         targets = [j for j in range(4) if j != i]
         writer.write(i, targets, np.full((3, *size, 2), np.nan, np.float32))

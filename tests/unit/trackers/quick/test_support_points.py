@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-from everypoint.base.artifacts.flows import FlowShardWriter, FlowStore
+from everypoint.base.artifacts.flows import FlowPartWriter, FlowStore
 from everypoint.base.track_arrays import TrackArrays
 from everypoint.trackers.quick.neighbours import affine_tracks
 from everypoint.trackers.quick.support_points import Block, starts
@@ -83,7 +83,7 @@ def test_companions_start_everywhere_and_where_things_move(tmp_path):
     size, frames = (64, 96), 9
     flow = np.full((*size, 2), 2.0, np.float32)
     flow[16:40, 24:56] = (-3.0, 0.0)  # an object against a moving camera
-    writer = FlowShardWriter(tmp_path / "flow", "made", size)
+    writer = FlowPartWriter(tmp_path / "flow", "made", size)
     for t in range(frames):
         targets = [s for s in (t - 1, t + 1) if 0 <= s < frames]
         writer.write(t, targets, np.stack([flow * (s - t) for s in targets]))
@@ -99,7 +99,7 @@ def test_companions_start_everywhere_and_where_things_move(tmp_path):
 
 
 def test_no_companion_starts_without_flows(tmp_path):
-    writer = FlowShardWriter(tmp_path / "flow", "made", (16, 16))
+    writer = FlowPartWriter(tmp_path / "flow", "made", (16, 16))
     writer.write(0, [5], np.zeros((1, 16, 16, 2), np.float32))
     writer.publish()
     assert starts(FlowStore([tmp_path / "flow"]), 6, POINTS).shape == (0, 3)

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 from scipy.ndimage import gaussian_filter
 
-from everypoint.base.artifacts.flows import FlowShardWriter, FlowStore
+from everypoint.base.artifacts.flows import FlowPartWriter, FlowStore
 from everypoint.config.tracking.walk import WalkOptions
 from everypoint.data.scenes.render import render
 from everypoint.data.scenes.truth import flow
@@ -55,7 +55,7 @@ def made():
 def bleeding(made, tmp_path_factory) -> FlowStore:
     """Exact flows, blurred: an edge takes along what is near, and there and back agree about it."""
     folder = tmp_path_factory.mktemp("bleeding") / "flow"
-    writer = FlowShardWriter(folder, "bleeding", made.size)
+    writer = FlowPartWriter(folder, "bleeding", made.size)
     for i in range(FRAMES):
         targets = [j for j in range(FRAMES) if abs(i - j) in (1, 2, 4)]
         writer.write(i, targets, np.stack([gaussian_filter(flow(made, i, j)[0], (BLUR, BLUR, 0)) for j in targets]))

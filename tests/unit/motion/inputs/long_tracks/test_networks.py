@@ -5,7 +5,7 @@ import pytest
 import torch
 
 import everypoint
-from everypoint.base.artifacts.flows import FlowShardWriter, FlowStore
+from everypoint.base.artifacts.flows import FlowPartWriter, FlowStore
 from everypoint.config.presets import load_preset
 from everypoint.correspondences.flow import loaded
 from everypoint.correspondences.flow.pairs import plan_pairs
@@ -77,7 +77,7 @@ def test_the_networks_run_on_a_gpu(all_networks, tmp_path):
 def test_loaded_flows_are_those_of_their_files(tmp_path, monkeypatch, megabytes):
     monkeypatch.setattr(loaded, "HELD_MB", megabytes)
     random = np.random.default_rng(0)
-    writer = FlowShardWriter(tmp_path / "flows", "", (12, 16))
+    writer = FlowPartWriter(tmp_path / "flows", "", (12, 16))
     for source, targets in plan_pairs(6, "all").items():
         flows = random.normal(size=(len(targets), 12, 16, 2))
         flows[3, :4] = np.inf
