@@ -84,7 +84,8 @@ def measure(loop: Path, count: int, preset: str, way: str) -> list[str]:
         truth = write_video(loop, folder, count)
         (folder / "results").mkdir()
         megabytes, seconds = watched([sys.executable, *commands[way]], folder)
-        written = sum(path.stat().st_size for path in folder.rglob("*") if path.is_file() and path.stem != "long")
+        files = [path.stat() for path in folder.rglob("*") if path.is_file() and path.stem != "long"]
+        written = sum({file.st_ino: file.st_size for file in files}.values())
         tracks = load_tracks(next(folder.rglob("tracks.npz")))
     error = np.linalg.norm(tracks.xy - truth[: len(tracks.xy)], axis=-1)
     numbers = f"{megabytes:.0f}", f"{written / 1e6:.0f}", f"{seconds:.0f}", f"{np.quantile(error, 0.99):.2f}"

@@ -32,7 +32,7 @@ def cost(*methods: str, **config: object) -> tuple[float, float, float]:
         Path(folder, "workflow_config.yaml").write_text(json.dumps({"seed": 0} | config))
         with subprocess.Popen(command, cwd=folder, env=os.environ | names, stdout=subprocess.DEVNULL) as process:
             _, status, usage = os.wait4(process.pid, 0)
-        disk = sum(path.stat().st_size for path in Path(folder).rglob("*") if path.is_file())
+        disk = sum({of.stat().st_ino: of.stat().st_size for of in Path(folder).rglob("*") if of.is_file()}.values())
     if status:
         sys.exit(f"{methods} has failed")
     return usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024, disk / 1e6

@@ -20,9 +20,9 @@ def edges_in(project: Path) -> set[tuple[str, str]]:
     """The edges of ``snakemake --rulegraph`` in a project's folder, by the names of their rules."""
     command = [sys.executable, "-m", "snakemake", "--rulegraph"]
     graph = subprocess.run(command, cwd=project, capture_output=True, text=True, check=True).stdout
-    names = dict(re.findall(r'(\d+)\[label = "(\w+)"', graph))
+    names = dict(re.findall(r'(\d+)\[label = "(\w+)"', graph.replace("publish_file", "report")))  # its first step
     edges = {(names[tail], names[head]) for tail, head in re.findall(r"(\d+) -> (\d+)", graph)}
-    return {edge for edge in edges if LEFT_OUT.isdisjoint(edge)}
+    return {edge for edge in edges if LEFT_OUT.isdisjoint(edge) and edge[0] != edge[1]}
 
 
 def draw(edges: set[tuple[str, str]]) -> str:

@@ -14,7 +14,7 @@ def test_the_workflow_and_the_command_give_pck_t(tmp_path):
     truth = write_badja(tmp_path / "BADJA")
     workflow = Workflow(tmp_path, videos=None, dataset=str(tmp_path / "BADJA"), methods=["chain"])
     workflow.finished()
-    (metrics,) = workflow.results.rglob("metrics.json")
+    (metrics,) = workflow.results.glob("*/evaluate/*/metrics.json")
     assert atomic.read_json(metrics)["modes"]["badja"]["pck_t"] == 1
     page = (workflow.results / "report.html").read_text("utf-8")
     assert "PCK-T" in page

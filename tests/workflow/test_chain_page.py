@@ -88,7 +88,7 @@ def test_the_first_run_writes_a_scored_report_with_both_checks(project):
     assert "Rejected by the cycle check" in page
     assert "Rejected by the appearance check" in page
     for name in re.findall(r"(?m)^\| `(.*?)`", (ROOT / "docs" / PAGE).read_text("utf-8")):
-        assert list(project.glob("results/" + name.replace("VIDEO", "clip").replace("KEY", "*"))), name
+        assert list(project.glob("results/" + name.replace("VIDEO", "clip").replace("METHOD", "*"))), name
 
 
 def test_the_picture_shows_these_rules(project):
@@ -123,7 +123,7 @@ def test_another_threshold_repeats_no_flow(project):
 
 def test_a_current_result_that_is_named_as_a_target_stays(project):
     configure(project, CHANGE)
-    assert "restore_tracks" in typed(project, ["snakemake"]).rules
+    assert "restore_tracks" in typed(project, ["snakemake -p"]).rules
     assert typed(project, ["snakemake results/clip/tracks/omnimotion-raft/tracks.npz"]).jobs == []
 
 

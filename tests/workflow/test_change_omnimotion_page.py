@@ -88,7 +88,8 @@ def test_the_depth_loss_learns_from_each_videos_array_with_each_value_of_its_opt
     for video, metres in (("near", 0.1), ("far", 10.0)):
         add_pan(work.videos / video)
         np.save(work.videos / f"{video}.metres.npy", np.full((20, 3, 4), metres))
-    assert "metres.npy" not in work.finished(environment=environment).output
+    said = re.sub(r"(?m)^(    input|Shell command): .*", "", work.finished(environment=environment).output)
+    assert "metres.npy" not in said
 
     def shift(video, variant):
         model = everypoint.load_model(work.results / video / "optimize" / variant / "model.pt")

@@ -18,7 +18,7 @@ def test_the_workflow_and_the_command_agree_and_the_report_cites_published_score
     root = folders.point_odyssey(tmp_path / "odyssey", panning())
     workflow = Workflow(tmp_path, dataset=str(root), **SMALL)
     workflow.finished()
-    (metrics,) = workflow.results.rglob("metrics.json")
+    (metrics,) = workflow.results.glob("*/evaluate/*/metrics.json")
     scores = atomic.read_json(metrics)["modes"]["pointodyssey"]
     assert scores["d_avg"] > 95  # flow follows a pan
     printed = workflow.command("evaluate", str(workflow.tracks("dance")), str(root), "--json").stdout

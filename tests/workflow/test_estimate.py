@@ -39,7 +39,7 @@ def plan(workflow, monkeypatch):
 
 
 def written(folder) -> int:
-    return sum(path.stat().st_size for path in folder.rglob("*") if path.is_file())
+    return sum({path.stat().st_ino: path.stat().st_size for path in folder.rglob("*") if path.is_file()}.values())
 
 
 @pytest.mark.slow

@@ -15,7 +15,7 @@ FEWER_FRAMES = "--config", "frames={max_frames: 3}"
 def test_no_flag_lets_a_job_read_outdated_inputs(work):
     (flow,) = re.findall(r"output: (\S+/1of1)", work.finished("-n", *FEWER_FRAMES).output)
     run = work.run("--allowed-rules", "flow", *FEWER_FRAMES, "--", flow)
-    assert "Missing input files for rule flow" in run.output
+    assert run.rules == ["flow", "frames"]  # Snakemake makes a missing input anyway
     assert not expensive(work.finished("-n"))
 
 

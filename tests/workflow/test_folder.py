@@ -132,3 +132,7 @@ def test_jobs_wait_for_a_gpu_only_where_there_is_one(workspace):
         assert f"gpu={gpus}" in resources if gpus else "gpu=1" not in resources
         if not extra:
             shutil.rmtree(folder.results / "scene" / "optimize")
+            run = folder.finished("-n", "--until", "optimize", environment={"EVERYPOINT_DEVICES": "0"})
+            assert "restore_optimize" in run.rules
+            assert "gpu=1" not in run.output.partition("rule optimize:")[2]
+            shutil.rmtree(folder.results / ".store/keys/optimize")

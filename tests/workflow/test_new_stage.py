@@ -59,11 +59,12 @@ print(run_stage("travel", "videos/clip", "own", methods=["draft"], queries={"gri
 def test_a_module_a_step_and_a_rule(workspace):
     work = workspace(methods=["draft"], overrides={})
     add_scene(work.videos, "clip", frames=3, truth=False)
-    (added := work.folder / "added").mkdir()  # whose modules count as those of everypoint/pipeline/stages
-    (added / "travel.py").write_text(MODULE)
-    (added / "chain.py").write_text(Path(chain.__file__).read_text().replace(LAST_STEP, LAST_STEP + STEP))
+    added = work.folder / "added"
+    (stages := added / "stages").mkdir(parents=True)  # whose modules count as those of everypoint/pipeline/stages
+    (stages / "travel.py").write_text(MODULE)
+    (stages / "chain.py").write_text(Path(chain.__file__).read_text().replace(LAST_STEP, LAST_STEP + STEP))
     (added / "sitecustomize.py").write_text(
-        f"import everypoint.pipeline.stages as s\ns.__path__.insert(0, {str(added)!r})"
+        f"import everypoint.pipeline.stages as s\ns.__path__.insert(0, {str(stages)!r})"
     )
     for name in ("rules", "scripts", "envs", "report", "profiles"):
         shutil.copytree(ROOT / name, added / name)

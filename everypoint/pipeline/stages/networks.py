@@ -31,6 +31,7 @@ STAGE = dataclasses.replace(
     long_tracks.STAGE,
     module=__name__,
     part_of="long_tracks",
+    outputs=(),
     kept=(),
     imports=(),
     gpu_speed=30.0,

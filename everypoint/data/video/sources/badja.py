@@ -51,6 +51,14 @@ def is_joints(path: Path | None) -> bool:
     return path is not None and path.suffix.lower() == ".json"
 
 
+def mask_folders(path: Path) -> list[Path]:
+    """The folders with the silhouettes that a clip's file names. A damaged file names none."""
+    try:
+        return sorted(filter(Path.is_dir, {label.mask.parent for label in _labels(path)}))
+    except InputError:  # which the job that reads it explains
+        return []
+
+
 def clips_of(root: Path) -> list[Source]:
     """The clips of the data set whose frames are there."""
     folders = {path: _labels(path)[0].image.parent for path in sorted((root / FOLDER).glob("[!.]*.json"))}

@@ -124,7 +124,7 @@ class Step:
     def files_beside(self) -> dict[str, Path]:
         """The files that its argument ``entry`` names beside the video, as far as its result depends on them."""
         found = files_beside(entry) if (entry := self.arguments.get("entry")) else {}
-        return {kind: path for kind, path in found.items() if kind not in self.stage.unkeyed}
+        return {kind: path for kind, path in found.items() if kind.split()[0] not in self.stage.unkeyed}
 
     def files(self) -> list[Path]:
         """All files of the user that its result depends on, but not through the results of other steps."""

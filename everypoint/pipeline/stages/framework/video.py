@@ -13,6 +13,7 @@ from everypoint.config.cost import Size
 from everypoint.config.trackers import Preset
 from everypoint.config.user import Config
 from everypoint.data.video.datasets.registry import reader_of
+from everypoint.data.video.sources import badja
 from everypoint.data.video.sources.content import content_of
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.tapvid import frames_content
@@ -140,6 +141,8 @@ def files_beside(entry: Entry) -> dict[str, Path]:
     found = {kind: path for kind in BESIDE if (path := getattr(entry, kind))}
     if entry.annotations and reader_of(entry) and entry.annotations.is_file():
         found["annotations"] = entry.annotations.parent
+    if entry.annotations and badja.is_joints(entry.annotations) and not reader_of(entry):
+        found |= {f"annotations {n}": folder for n, folder in enumerate(badja.mask_folders(entry.annotations))}
     return found
 
 
