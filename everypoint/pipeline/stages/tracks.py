@@ -65,7 +65,7 @@ def run(
         "features": features,
         "appearance": appearance,
     }
-    clip = Clip.of(footage, preset, options, **stored, reuse=False, threads=threads, unfinished=unfinished)
+    clip = Clip.of(footage, preset, options, **stored, reuse=False, unfinished=unfinished)
     request = load_request(queries)
     result = clip.answer(request, objects_in(objects, video), load_geometry(geometry) if geometry else None)
     if table:

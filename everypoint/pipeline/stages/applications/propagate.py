@@ -80,7 +80,7 @@ def run(
     for remark in remarks:
         events.tell("warning", text=remark)
     stored: dict[str, Any] = {"model": model_file(model, imported), "flow": flow, "features": features}
-    clip = Clip.of(footage, preset, options, **stored, reuse=False, threads=threads)
+    clip = Clip.of(footage, preset, options, **stored, reuse=False)
     occluders = objects_in(objects, video)
     parts = [given._replace(layers=[layer]) for layer in given.layers] or [given]
     carried = [clip.carry(part, footage.config.paint, occluders) for part in parts]

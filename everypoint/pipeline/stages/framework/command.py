@@ -16,6 +16,7 @@ from typing import Any, get_origin
 from everypoint.base.artifacts.read_errors import retried
 from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
 from everypoint.base.artifacts.runs.store import Store
+from everypoint.base.host.threads import thread_limit
 from everypoint.config.base import NAMING, Method, Options, method_from, type_arguments
 from everypoint.config.trackers import Preset, parse_preset
 from everypoint.config.user import Config
@@ -188,4 +189,5 @@ class Command:
         values |= {"output": flags.output, "part": flags.part, "device": self.job.device, "threads": flags.threads}
         values |= {"digest": Key(flags.key).of_part(flags.part).digest, "video": flags.video, "preset": flags.name}
         flags.output.parent.mkdir(parents=True, exist_ok=True)
-        stage.run(**{name: value for name, value in values.items() if name in stage.types})
+        with thread_limit(flags.threads):
+            stage.run(**{name: value for name, value in values.items() if name in stage.types})

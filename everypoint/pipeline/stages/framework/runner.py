@@ -13,6 +13,7 @@ from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.base.artifacts.runs.key import Key
 from everypoint.base.artifacts.runs.store import Store
 from everypoint.base.artifacts.video import VideoMeta, stored_with_meta, write_meta, write_video
+from everypoint.base.host.threads import thread_limit
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.stages.framework.declaration import Input, Role, Step
 from everypoint.pipeline.stages.framework.keyed import KeyedResult
@@ -103,4 +104,5 @@ class Runner:
         values |= {"video": step.video.name, "preset": step.name, "part": step.part}
         values |= {"device": footage.config.device, "threads": self._threads} | self._given
         output.parent.mkdir(parents=True, exist_ok=True)
-        stage.run(**{name: value for name, value in values.items() if name in stage.types})
+        with thread_limit(self._threads):
+            stage.run(**{name: value for name, value in values.items() if name in stage.types})
