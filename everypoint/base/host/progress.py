@@ -16,6 +16,7 @@ from typing import Any
 LOG_SECONDS = 60.0
 saved = threading.Event()  # set by a checkpoint, from which another process could continue
 listeners: list[Callable[[float], None]] = []  # are called with the finished share of a loop, 0 to 1
+preparation_listeners: list[Callable[[float], None]] = []  # the same for a loop that fills no share of the whole
 
 
 _share: ContextVar[tuple[float, float]] = ContextVar("share", default=(0.0, 1.0))  # of the whole that a loop fills
@@ -31,6 +32,8 @@ def tell(done: int, total: int) -> None:
     first, last = _share.get()
     for listener in listeners:
         listener(first + (last - first) * done / max(total, 1))
+    for listener in preparation_listeners if first == last else ():
+        listener(done / max(total, 1))
 
 
 @contextmanager

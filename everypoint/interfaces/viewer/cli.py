@@ -34,7 +34,7 @@ def register(subparsers: argparse._SubParsersAction) -> None:
         nargs="?",
         default=Path("results"),
         metavar="RESULTS or VIDEO",
-        help="a folder of results, a video, a folder of videos, or an .slp of SLEAP (default: results)",
+        help="a project, a folder of results, a video, a folder of videos, or an .slp of SLEAP (default: results)",
     )
     parser.add_argument("--join", nargs="+", metavar="FILE", help="instead: show these files as one recording")
     parser.add_argument("--clip", metavar="NAME", help="the clip to show, of the results of a run with shards")
@@ -68,17 +68,19 @@ def run(arguments: argparse.Namespace) -> None:
 
 
 def _path(arguments: argparse.Namespace) -> Path:
-    """What the user has named, or a temporary folder with the results of one clip of a data set."""
+    """What the user has named or meant, or a temporary folder with the results of one clip of a data set."""
+    from everypoint.interfaces.viewer.meant import results_meant
     from everypoint.pipeline.dataset.layout import is_dataset
 
-    if arguments.clip is None and not is_dataset(arguments.path):
-        return arguments.path
+    path = results_meant(arguments.path, of_project=shown_frames(arguments) is None) or arguments.path
+    if arguments.clip is None and not is_dataset(path):
+        return path
     import tempfile
 
     from everypoint.pipeline.dataset.unpacking import unpack_clip
 
     _temporary.append(folder := tempfile.TemporaryDirectory(prefix="everypoint-", ignore_cleanup_errors=True))
-    return unpack_clip(arguments.path, arguments.clip, Path(folder.name))
+    return unpack_clip(path, arguments.clip, Path(folder.name))
 
 
 def _application(videos: Sequence[Video], token: str, ticket: str, gigabytes: float | None) -> Starlette:

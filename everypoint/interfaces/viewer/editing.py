@@ -14,6 +14,7 @@ from everypoint.errors import InputError
 from everypoint.interfaces.viewer.document.items import Change, Item, points_data
 from everypoint.interfaces.viewer.document.paint_folder import layer_of
 from everypoint.interfaces.viewer.opened import Opened
+from everypoint.interfaces.viewer.run_results import tracked_points
 from everypoint.interfaces.viewer.sent import SentStudy
 from everypoint.interfaces.viewer.take_away import cut_out, painted
 from everypoint.interfaces.viewer.tools.study import uncertain_data
@@ -51,8 +52,8 @@ class SentExport(BaseModel, defer_build=True):
 def opening(asked: Asked) -> Any:
     """What a tab starts with: its last view, the points that presets have tracked, and unsaved work in other frames."""
     video = asked.video
-    names = {item["name"] for item in video.work.document.of_kind("point").values()}
-    made = points_data([point for point in video.run.points() if point.id in names])
+    keys = video.work.document.of_kind("point")
+    made = points_data([point for point in tracked_points(video.video) if f"point:{point.id}" in keys])
     elsewhere = video.work.unsaved_elsewhere()
     return {"made": made, "kept": video.kept.page, "export": video.kept.last_export, "elsewhere": elsewhere}
 

@@ -2,12 +2,32 @@
 
 from __future__ import annotations
 
+import numpy as np
+
 from everypoint.base.artifacts.video import VideoMeta, load_frames, load_meta, stored_with_meta
 from everypoint.data.video.frame_cache import FrameCache
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 from everypoint.interfaces.viewer.videos import Video
 from everypoint.pipeline.clip.runs import moved_source
+
+BLANK = 48  # the grey on which tracks are shown without frames
+
+
+class MissingFrames(FrameCache):
+    """The frames of a long video whose source is gone. Reading one raises :class:`InputError`."""
+
+    def __init__(self, meta: VideoMeta) -> None:
+        super().__init__(meta, None, np.broadcast_to(np.uint8(BLANK), (meta.frames, *meta.size, 3)))
+
+    def get(self, t: int) -> np.ndarray:
+        """Explain why there is no frame."""
+        raise moved_source(self.meta)
+
+
+def picture_of(frames: FrameCache, t: int) -> np.ndarray:
+    """Frame t for the screen, which is blank if it is missing."""
+    return np.ascontiguousarray(frames.memory[t]) if isinstance(frames, MissingFrames) else frames[t]
 
 
 def open_frames(video: Video) -> FrameCache:
@@ -35,7 +55,7 @@ def _streamed(video: Video, meta: VideoMeta) -> FrameCache:
     """Reopen the source of a long video, whose results have its metadata but no stored frames."""
     frames = _reopened(video.entry, meta, meta.size) if video.entry else None
     if frames is None:
-        raise moved_source(meta)
+        return MissingFrames(meta)
     frames.meta = meta
     return frames
 

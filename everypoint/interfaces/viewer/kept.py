@@ -173,7 +173,7 @@ def digest_of(source: Sequence[object]) -> str:
     return hashlib.sha256("\0".join(map(str, source)).encode("utf-8", "surrogateescape")).hexdigest()[:24]
 
 
-def identity(path: Path) -> list[object]:
+def identity(path: Path) -> list[Any]:
     """The path, size and modification time of a file, or of a folder's files, to detect changes."""
     try:
         paths = sorted(filter(Path.exists, path.iterdir())) if path.is_dir() else [path]

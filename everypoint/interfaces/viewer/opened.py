@@ -20,11 +20,12 @@ from everypoint.data.video.paths import shown
 from everypoint.data.video.sidecars import read_mask
 from everypoint.errors import EverypointError, InputError
 from everypoint.interfaces.viewer.document.items import Marked, point_of
-from everypoint.interfaces.viewer.frames import open_frames, open_originals
+from everypoint.interfaces.viewer.frames import open_frames, open_originals, picture_of
 from everypoint.interfaces.viewer.kept import GIGABYTES, Kept, identity
 from everypoint.interfaces.viewer.models import models_of
 from everypoint.interfaces.viewer.run_results import RunResults
 from everypoint.interfaces.viewer.scan import Scan
+from everypoint.interfaces.viewer.source import SourceWatch, notice_of, verified
 from everypoint.interfaces.viewer.tasks import Tasks
 from everypoint.interfaces.viewer.tools.objects import ObjectTool
 from everypoint.interfaces.viewer.tools.paint import PaintTool
@@ -70,18 +71,29 @@ class Opened:
     """
 
     def __init__(self, video: Video, gigabytes: float = GIGABYTES, start: Start = in_a_process) -> None:
-        self.video = video
         self._gigabytes, self._start = gigabytes, start
         self._opening = ThreadPoolExecutor(1, thread_name_prefix=video.name)
-        self._reading = self._opening.submit(open_frames, video)
+        self._watch = SourceWatch(video)
+        self._verifying = self._opening.submit(verified, video, cache=gigabytes > 0)
+        self._reading = self._opening.submit(lambda: open_frames(self.video))
         self._first = self._opening.submit(self._first_frame)
         self.making = threading.RLock()
         self.tasks = Tasks()
-        self._scan = Scan(video, self._reading, self.tasks)
+        self._scan = Scan(self._verifying, self._reading, self.tasks)
 
     def _first_frame(self) -> np.ndarray:
         self.frames.pause(PAGE_LOADS)
-        return self.frames[0]
+        return picture_of(self.frames, 0)
+
+    @property
+    def video(self) -> Video:
+        """The video. If its source has changed since its results were made, it has none."""
+        return self._verifying.result()
+
+    def check_source(self) -> None:
+        """Raise :class:`InputError` if the source that is in use has been replaced since it was opened."""
+        if self.video.entry:
+            self._watch.check(self.meta)
 
     @property
     def frames(self) -> FrameCache:
@@ -143,6 +155,7 @@ class Opened:
             "tracker": self.video.preset,
             "file": shown(queries_file(entry)) if entry and entry.kind != "tapvid" else None,
             "mask": self.has_mask,
+            "notice": notice_of(self.video, meta),
         }
 
     # ------------------------------------------------------------------------------------------------ looking
@@ -153,12 +166,13 @@ class Opened:
         if original:
             frames = self._opening.submit(lambda: self._originals).result()  # on one thread, so they are opened once
         frames.look(t)
-        picture = cv2.cvtColor(frames[t], cv2.COLOR_RGB2BGR)
+        picture = cv2.cvtColor(picture_of(frames, t), cv2.COLOR_RGB2BGR)
         options = [cv2.IMWRITE_JPEG_QUALITY, 92] if suffix == ".jpg" else [cv2.IMWRITE_PNG_COMPRESSION, 1]
         return cv2.imencode(suffix, picture, options)[1].tobytes()
 
     @functools.cached_property
     def _originals(self) -> FrameCache:
+        self.check_source()
         return open_originals(self.video, self.meta) or self.frames
 
     def masked(self, frame: int) -> np.ndarray:
@@ -220,8 +234,8 @@ class Opened:
     @_Once
     def objects(self) -> ObjectTool:
         """Segments the document's objects."""
-        drawn = bool(self.video.entry and self.video.entry.drawn_objects)
-        return ObjectTool(self.work.document, self.tasks, self._scan.result, self.kept, drawn=drawn)
+        drawn, stored = bool(self.video.entry and self.video.entry.drawn_objects), self.video.stored_objects
+        return ObjectTool(self.work.document, self.tasks, self._scan.result, self.kept, drawn=drawn, stored=stored)
 
     @_Once
     def paint(self) -> PaintTool:
@@ -242,6 +256,8 @@ class Opened:
 
     def save(self) -> list[str]:
         """Save the document, and return the names of the files that were written."""
+        if self.video.results:  # what was marked in their frames must not land beside other footage
+            self.check_source()
         names = self.work.document.save()
         if names:
             self.kept.write(lambda: self.tracks.keep_saved(self._points()))

@@ -9,7 +9,7 @@ from pathlib import Path
 import numpy as np
 
 from everypoint.base.artifacts import atomic
-from everypoint.base.artifacts.points import load_queries
+from everypoint.base.artifacts.points import Role, queries_in, roles_in
 from everypoint.base.artifacts.stored_tracks import Tracks, load_tracks
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.base.track_arrays import has_position
@@ -87,7 +87,15 @@ class RunResults:
         modes = (atomic.read_json(path).get("modes") or {}) if path.is_file() else {}
         return next((scores.get("average_jaccard") for scores in modes.values()), None)
 
-    def points(self) -> list[Marked]:
-        """The points that the workflow has tracked; empty without results."""
-        file = self.video.results and self.video.results / "queries" / "queries.npz"
-        return points_of(*load_queries(file)) if file and file.is_file() else []
+
+def tracked_points(video: Video, *, only_labelled: bool = False) -> list[Marked]:
+    """The points that the workflow has tracked, with their roles; empty without results.
+
+    ``only_labelled`` leaves out those of a grid and of the ground truth.
+    """
+    file = video.results and video.results / "queries" / "queries.npz"
+    if not file or not file.is_file():
+        return []
+    data = atomic.load_npz(file)
+    roles, points = roles_in(data), zip(points_of(*queries_in(data)), data["query_sets"], strict=True)
+    return [one._replace(role=roles.get(one.id, Role())) for one, kind in points if kind == "csv" or not only_labelled]

@@ -31,9 +31,9 @@ def footage_of(video: Video, frames: FrameCache, meta: VideoMeta | None = None) 
 
 
 class Scan:
-    """Reads a video without results once from end to end, as the workflow does. ``frames`` are being opened."""
+    """Reads a video without results once from end to end, as the workflow does. Its arguments are being opened."""
 
-    def __init__(self, video: Video, frames: Future[FrameCache], tasks: Tasks) -> None:
+    def __init__(self, video: Future[Video], frames: Future[FrameCache], tasks: Tasks) -> None:
         self._tasks = tasks
         self._share = 0.0
         self._found: Future[Footage] = Future()
@@ -62,13 +62,13 @@ class Scan:
         self._closed = True
         self._wanted.set()
 
-    def _run(self, video: Video, frames: Future[FrameCache]) -> None:
+    def _run(self, opening: Future[Video], frames: Future[FrameCache]) -> None:
         self._wanted.wait(HEAD_START)
         try:
             self._check_open()
             from everypoint.data.video.decoding.decode import stream_frames
 
-            shown = frames.result()
+            video, shown = opening.result(), frames.result()
             if video.results:
                 self._found.set_result(footage_of(video, shown))
                 return

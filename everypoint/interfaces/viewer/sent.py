@@ -114,6 +114,8 @@ def news_data(video: Opened, asked: SentFollow) -> dict[str, Any]:
             for (point, news), truth in zip(new, video.run.annotated(queries), strict=True)
         ],
         "error": video.tracks.followed.error or None,
+        "percent": video.tracks.followed.percent,
+        "prepared": video.tracks.followed.prepared,
         "done": all(news.final for news in found),
     }
 

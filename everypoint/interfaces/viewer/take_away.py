@@ -96,6 +96,7 @@ def cut_out(video: Opened, kind: str, names: Sequence[str] | None) -> tuple[str,
 
     if kind not in files.FORMATS:
         raise InputError("objects cannot be exported in this format", cure=f"name one of {', '.join(files.FORMATS)}")
+    video.check_source()
     label = "cutout" if kind in files.VIDEOS else kind
     with video.tasks.running("Exporting objects"), tempfile.TemporaryDirectory() as folder:
         out = Path(folder) / f"{video.video.name}-{label}{files.FORMATS[kind].suffix}"
@@ -112,6 +113,7 @@ def painted(video: Opened, layers: Sequence[Layer] | None, *, images: bool) -> t
             report(t / video.meta.frames)
             yield frame
 
+    video.check_source()
     with video.tasks.running("Exporting the paint"), tempfile.TemporaryDirectory() as folder:
         out = Path(folder) / f"{video.video.name}-paint"
         save_layers(out, video.paint.result(layers), frames(), video.footage.meta, video.video.entry)

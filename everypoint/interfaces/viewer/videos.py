@@ -13,7 +13,7 @@ from everypoint.config.sections import FramesOptions
 from everypoint.data.video.paths import natural_key, shown
 from everypoint.data.video.sources.beside import SLEAP, is_labels
 from everypoint.data.video.sources.discover import Entry, discover, only_entry
-from everypoint.data.video.sources.recorded import RecordedSource, read_sources
+from everypoint.data.video.sources.recorded import JOINED, SOURCES, RecordedSource, read_sources
 from everypoint.data.video.sources.recording import joined_entry
 from everypoint.errors import ConfigError, InputError
 from everypoint.pipeline.clip.runs import META, is_results, recorded_source, tracked_source
@@ -33,12 +33,18 @@ class Video:
     frames: FramesOptions = field(default_factory=FramesOptions)  # which are shown, if there are no results
     cache: tuple[Path, float] | None = None  # the folder in which flows are kept, and their bytes at most
     preset: str = DEFAULT_PRESET  # gives the final tracks of clicks, outside of a motion model's panel
-    is_borrowed: bool = False  # a copy of a project lacks the video, so ``entry`` is that of the original project
+    problem: str = ""  # why results have no source of their own. ``entry`` may then be another project's
 
     @property
     def own_entry(self) -> Entry | None:
         """The source beside which people's work is read and saved; None if there is no such place."""
-        return None if self.is_borrowed else self.entry
+        return None if self.problem else self.entry
+
+    @property
+    def stored_objects(self) -> Path | None:
+        """The run's list of objects, if their marks cannot be read beside the video."""
+        listing = self.results / "objects" / "objects.json" if self.results and not self.own_entry else None
+        return listing if listing and listing.is_file() else None
 
     def to_json(self) -> dict[str, Any]:
         """The video as plain JSON values."""
@@ -60,7 +66,7 @@ class Video:
             FramesOptions.model_validate(values["frames"]),
             cache and (Path(cache[0]), cache[1]),
             values["preset"],
-            values["is_borrowed"],
+            values["problem"],
         )
 
 
@@ -69,22 +75,41 @@ def find_videos(path: Path, frames: FramesOptions | None = None) -> list[Video]:
 
     ``frames`` says which frames of videos without results are shown.
 
-    Raises :class:`InputError` if there are none.
+    Raises :class:`InputError` if there are none, or if ``frames`` are chosen for results.
     """
     if not path.exists():
         raise InputError(f"{shown(path)} does not exist", cure="name a folder of results or a video")
     if is_labels(path):
         return [_labelled(path, frames or FramesOptions())]
     found = [Path(os.path.abspath(path))] if is_results(path) else [item.parents[1] for item in path.glob(f"*/{META}")]
+    if not found and (path / SOURCES).is_file():
+        raise InputError(f"{shown(path)} has no finished video", cure="wait for the run, or start it again")
     if not found:
         return [_without_results(entry, frames) for entry in discover(path)]
     sources = read_sources(found[0].parent)
-    return [_of_results(folder, sources) for folder in sorted(found, key=lambda folder: natural_key(folder.name))]
+    videos = [_of_results(folder, sources) for folder in sorted(found, key=lambda folder: natural_key(folder.name))]
+    if frames:
+        example = f", such as {shown(videos[0].entry.path)}" if videos[0].entry else ""
+        cure = f"press I and O in the page to choose a range, or view the video itself{example}"
+        raise InputError(
+            "--start, --max-frames and --clock do not apply to results", "they have their run's frames", cure
+        )
+    return videos
 
 
 def _of_results(folder: Path, sources: Mapping[str, RecordedSource]) -> Video:
-    source = recorded_source(folder.name, sources)
-    return Video(folder.name, folder, tracked_source(folder, sources), is_borrowed=bool(source and source.original))
+    source, entry = recorded_source(folder.name, sources), tracked_source(folder, sources)
+    if source and entry and source.original:
+        problem = f"This copy of the project has no video. It is read from {shown(source.original)}."
+        frames_only = Entry(entry.name, entry.kind, entry.path, entry.key, further=entry.further, clock=entry.clock)
+        return Video(folder.name, folder, frames_only, problem=problem)
+    if entry:
+        return Video(folder.name, folder, entry)
+    if source is None:
+        return Video(folder.name, folder, problem="These results do not name their video.")
+    if os.path.isfile(source.readable) and JOINED not in source.path:
+        return Video(folder.name, folder, problem=f"This clip is a part of {shown(source.readable)}.")
+    return Video(folder.name, folder, problem=f"The video {shown(source.path.replace(JOINED, ' + '))} is missing.")
 
 
 def joined_video(items: Sequence[str], frames: FramesOptions | None = None) -> Video:

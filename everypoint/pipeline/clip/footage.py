@@ -51,14 +51,17 @@ class Footage:
         return self if device == "auto" else self.with_options(device=device)
 
     def originals(self) -> Any:
-        """The frames in use with their own size and exact colours; the working frames if the source is gone."""
+        """The frames in use with their own size and exact colours. If the source is gone, they are enlarged."""
         from everypoint.data.video.lazy import LazyFrames
+        from everypoint.data.video.originals import EnlargedFrames
 
         meta = self.meta
         if isinstance(self.source, np.ndarray):
             return self.source[meta.start :: meta.stride][: meta.frames]
-        if self.source is None or meta.size == meta.original_size:
+        if meta.size == meta.original_size:
             return self.frames
+        if self.source is None:
+            return EnlargedFrames(self.frames, meta)
         return LazyFrames(self.source, replace(meta, height=meta.original_height, width=meta.original_width))
 
     def original_frames(self) -> Iterator[np.ndarray]:

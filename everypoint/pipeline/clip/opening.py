@@ -27,10 +27,10 @@ from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.listed_clip import ListedClip
 from everypoint.data.video.sources.recorded import read_sources
 from everypoint.data.video.sources.recording import entry_at, is_recording
-from everypoint.errors import ConfigError, InputError
+from everypoint.errors import ConfigError, InputError, shown
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.frame_arguments import checked_frames
-from everypoint.pipeline.clip.runs import is_results, moved_source, parent_of, tracked_source
+from everypoint.pipeline.clip.runs import has_changed, is_results, moved_source, parent_of, tracked_source
 
 Video = str | os.PathLike[str] | np.ndarray | Iterable[Any] | ListedClip
 DEFAULTS = FramesOptions.model_validate({})
@@ -116,6 +116,9 @@ def open_results(folder: Path) -> Footage:
     """Open the frames that a run has stored. A long video is decoded from its source instead."""
     entry = tracked_source(folder, read_sources(folder.parent))
     meta = load_meta(folder / "frames")
+    if entry and has_changed(entry, meta):
+        logger.warning("%s has changed since it was tracked, so it is not used", shown(entry.path))
+        entry = None
     if stored_with_meta(folder / "frames"):
         return of_results(folder, load_frames(folder / "frames"), meta, entry)
     if entry is None:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from everypoint.base.artifacts.video import VideoMeta
+from everypoint.base.artifacts.video import VideoMeta, hashes_conflict
 from everypoint.data.video.cache import recall
 from everypoint.data.video.sources.discover import Entry, discover
 from everypoint.data.video.sources.names import SHOT
@@ -80,7 +81,24 @@ def tracked_source(folder: Path, sources: Mapping[str, RecordedSource]) -> Entry
     return entry if all(map(Path.exists, entry.files)) else None
 
 
+def has_changed(entry: Entry, meta: VideoMeta) -> bool:
+    """Whether a source is unreadable, or no longer the one that ``meta`` describes. This reads all of it."""
+    from everypoint.data.video.decoding.stills import is_stills  # the planner does not wait for the decoders
+    from everypoint.data.video.lazy import options_of
+    from everypoint.data.video.reader import Reader
+    from everypoint.data.video.sources.identity import as_hashed, video_hash
+
+    entry, options = as_hashed(entry, meta.source_hash), options_of(meta, meta.size)
+    try:
+        if not (is_stills(entry) or entry.further):
+            return hashes_conflict(meta.source_hash, video_hash(entry, options))
+        with contextlib.closing(Reader(entry, options, megabytes=0)) as frames:
+            return hashes_conflict(meta.source_hash, frames.meta.source_hash)
+    except (InputError, OSError):
+        return True
+
+
 def moved_source(meta: VideoMeta) -> InputError:
     """The error for the results of a long video whose source is gone."""
-    why = f"the frames of a long video are read from its source, and {meta.source} has been moved or changed"
-    return InputError(f"{meta.name} cannot be shown", why, "run everypoint on the video where it is now")
+    why = f"the results of a long video do not contain them, and {meta.source} has been moved or changed"
+    return InputError(f"the frames of {meta.name} cannot be read", why, "run everypoint on the video where it is now")

@@ -45,7 +45,7 @@ def unpack_clip(results: Path, name: str | None, folder: Path) -> Path:
         write_video(own / "frames", read)
     else:
         write_meta(own / "frames", read(lambda frame: None))
-    sets = np.full(len(tracks.queries), "csv")
+    sets = np.where(np.isin(tracks.query_ids, list(tracks.roles)), "csv", "grid")  # only a role proves a label
     save_queries(own / "queries" / "queries.npz", tracks.queries, tracks.query_ids, sets, NO_CORRECTIONS, tracks.roles)
     for dataset in having:
         found = for_display(dataset[name])

@@ -66,8 +66,13 @@ export class Frames {
     entry.image.decode().then(() => {
       entry.ready = true;
       this.arrived(t);
-    }, () => this.images.delete(t));
+    }, () => this.failed(t));
     return entry;
+  }
+
+  // The image is asked for again when it is next needed.
+  failed(t) {
+    this.images.delete(t);
   }
 
   // Load the frames that will be shown next, when those from `first` to `last` are repeated.

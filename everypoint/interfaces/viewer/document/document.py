@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import operator
 import secrets
 import threading
 from collections import deque
@@ -43,12 +44,18 @@ class Document:
 
     It loads the files of ``stores``, one per kind of item, and then the unsaved work in ``recovery``.
 
-    ``drawn`` returns the names of the objects in drawn masks, which are no items.
+    ``drawn`` returns the names of the objects whose masks have no marks, and which are no items. ``first_name`` returns
+    the name that an item had in the last run.
     """
 
     def __init__(
-        self, stores: Mapping[str, Store], recovery: Recovery, drawn: Callable[[], Collection[str]] = tuple
+        self,
+        stores: Mapping[str, Store],
+        recovery: Recovery,
+        drawn: Callable[[], Collection[str]] = tuple,
+        first_name: Callable[[Item], str] = operator.itemgetter("name"),
     ) -> None:
+        self._first_name = first_name
         self._stores = stores
         self._drawn = drawn
         self._recovery = recovery
@@ -271,5 +278,5 @@ class Document:
 
     def _new_key(self, item: Item) -> str:
         """A key for a new item. It is ``kind:name`` if possible, by which the page finds a run's track of a point."""
-        key = f"{item['kind']}:{item['name']}"
+        key = f"{item['kind']}:{self._first_name(item)}"
         return f"{key} {secrets.token_hex(6)}" if key in self._items and item["name"] else key

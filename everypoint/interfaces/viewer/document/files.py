@@ -65,10 +65,17 @@ class Sidecar:
 
 
 class PointsFile(Sidecar):
-    """``NAME.queries.csv``. ``unseen`` has the names of those points that have no place in the frames in use."""
+    """``NAME.queries.csv``. ``unseen`` has the names of those points that have no place in the frames in use.
+
+    Without a source, it has the points that were ``tracked`` by a run.
+    """
 
     unseen: Sequence[str] = ()
     checked = staticmethod(checked_point)
+
+    def __init__(self, entry: Entry | None, meta: VideoMeta, tracked: Sequence[Marked] = ()) -> None:
+        super().__init__(entry, meta)
+        self._tracked = [] if entry else list(tracked)
 
     def _path_of(self, entry: Entry) -> Path:
         return queries_file(entry)
@@ -86,7 +93,7 @@ class PointsFile(Sidecar):
     def read(self) -> list[Item]:
         """Read the points that are visible in the frames in use as items, and update ``unseen``."""
         labels = self.labels()
-        points = self.marked(labels) if labels else []
+        points = self.marked(labels) if labels else self._tracked
         self.unseen = sorted(set(labels.rows.ids if labels else ()) - {point.id for point in points})
         return point_items(points)
 

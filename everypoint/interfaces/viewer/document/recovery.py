@@ -5,18 +5,21 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import logging
+import os
 import shutil
 from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 from everypoint.base.artifacts import atomic
+from everypoint.data.video.cache import recall
 from everypoint.data.video.paths import bytes_of
 from everypoint.errors import EverypointError, ResourceError
 from everypoint.interfaces.viewer.document.items import Item, content
 
 CHANGES = "changes.json"
 ORIGIN = "origin.json"
+SOURCE = "source.json"
 
 Pair = tuple[Item | None, Item | None]  # as it is saved, and as it is in the page
 
@@ -30,6 +33,13 @@ class Origin(NamedTuple):
     start: int
     stride: int
     frames: int
+
+
+class Source(NamedTuple):
+    """What recognises the video of some changes after it has been moved."""
+
+    path: str
+    signature: str  # a digest of the names and sizes of its files, and of the frames in use
 
 
 class Images(dict[str, bytes]):
@@ -46,8 +56,14 @@ class Recovery:
     """Stores one video's unsaved changes in ``folder``, if set. ``former`` are those of an earlier release."""
 
     def __init__(
-        self, folder: Path | None, images: Images, former: Sequence[Pair] = (), origin: Origin | None = None
+        self,
+        folder: Path | None,
+        images: Images,
+        former: Sequence[Pair] = (),
+        origin: Origin | None = None,
+        source: Source | None = None,
     ) -> None:
+        self._source = source
         self._folder = folder
         self._origin = origin
         self._images = images
@@ -60,6 +76,8 @@ class Recovery:
         """The changes that were kept last. Their images are loaded too."""
         if self._folder is None:
             return []
+        if not self._folder.exists():
+            self._take_over(self._folder)
         if not (self._folder / CHANGES).is_file():
             pairs = list(self._former)
             self._migrated = bool(pairs)
@@ -74,6 +92,26 @@ class Recovery:
         self._migrated = kept["migrated"]
         self._written = [(saved, item) for saved, item in kept["changes"]]
         return list(self._written)
+
+    def _take_over(self, folder: Path) -> None:
+        """Take the changes that were made before the video was moved. Those of the original of a copy stay with it."""
+        for path in folder.parent.glob(f"*/{SOURCE}"):
+            former = recall(path, Source)
+            if (
+                former
+                and self._source
+                and former.signature == self._source.signature
+                and not os.path.exists(former.path)
+            ):
+                with contextlib.suppress(ResourceError, OSError):  # another viewer may just have taken them
+                    path.parent.rename(folder)
+                    self._describe(folder)
+                return
+
+    def _describe(self, folder: Path) -> None:
+        for name, value in (ORIGIN, self._origin), (SOURCE, self._source):
+            if value:
+                atomic.write_json(folder / name, value)
 
     def other_ranges(self) -> list[Origin]:
         """The other ranges of the same video that have unsaved work."""
@@ -111,8 +149,8 @@ class Recovery:
         present = set(folder.glob("*.image"))
         for path in needed - present:
             atomic.write_bytes(path, self._images[path.stem])
-        if self._origin and not (folder / ORIGIN).exists():
-            atomic.write_json(folder / ORIGIN, self._origin)
+        if not (folder / SOURCE).exists():
+            self._describe(folder)
         atomic.write_json(folder / CHANGES, {"changes": pairs, "migrated": self._migrated})
         for path in present - needed:
             path.unlink(missing_ok=True)

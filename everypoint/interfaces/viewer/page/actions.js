@@ -1,7 +1,9 @@
 // What people can do: with the pointer, the buttons and the keys.
 
 import { Exports, query } from "./exports.js";
-import { Frames, placeOf } from "./player.js";
+import { Images } from "./images.js";
+import { Labelling } from "./labelling.js";
+import { placeOf } from "./player.js";
 import { templatesOf } from "./points.js";
 import { get, post, send } from "./server.js";
 
@@ -12,7 +14,7 @@ const $ = (id) => document.getElementById(id);
 export class Actions {
   constructor(app, choice) {
     const exports = new Exports(app, this.ask);
-    Object.assign(this, { app, choice, exports, export: exports.run });
+    Object.assign(this, { app, choice, exports, export: exports.run, labelling: new Labelling(app, this) });
   }
 
   // ------------------------------------------------------------------------------------------------- pointer
@@ -97,50 +99,7 @@ export class Actions {
     app.update();
   }
 
-  // Put the point of a track at (x, y) in this frame.
-  drag = (found, x, y) => {
-    this.correct(found, this.place(x, y));
-  };
-
-  // Correct a track in this frame. That of a preset becomes a point of the user.
-  correct({ tracks, n, id }, place) {
-    const { app } = this;
-    app.marked = new Set([id]);
-    const path = tracks.paths[n];
-    if (app.points.grid.has(id) && !app.points.hasGrid) app.points.includeGrid(tracks);
-    if (app.points.list.some((point) => point.id === id)) {
-      app.points.correct(id, app.t, place, path);
-      return;
-    }
-    const [t, x, y] = tracks.queries[n];
-    const places = [{ t, x, y, visible: true }, place].filter((other) => other === place || other.t !== place.t);
-    this.add([{ places, replaces: id, path }]);
-  }
-
   // ----------------------------------------------------------------------------------------- buttons and keys
-
-  // The chosen point is hidden from this frame on, or in this frame alone, or visible again.
-  hide = async (alone = false) => {
-    const { app } = this;
-    const found = app.marked.size === 1 ? app.find([...app.marked][0]) : null;
-    if (!found) return;
-    const [x, y, visible] = placeOf(found.tracks, found.n, app.t);
-    const places = app.points.list.find((point) => point.id === found.id)?.places ?? [{ t: found.tracks.queries[found.n][0] }];
-    const hidden = { t: app.t, x: alone ? x : null, y: alone ? y : null, visible: false }; // see docs/conventions.md
-    if (visible && places[0].t === app.t) app.say("This is the query frame of the track. Go to another frame, or remove the point.", true);
-    else if (app.isMarkedOccluded(found.id)) this.correct(found, null); // take the mark back
-    else if (visible) this.correct(found, hidden);
-    else if (app.camera.contains(x, y)) this.correct(found, this.place(x, y));
-    else await this.placeByClick(found.id);
-  };
-
-  // Put a point where the next click is, however far outside the frame its track lies.
-  async placeByClick(id) {
-    const { app } = this;
-    const xy = await this.clicked(`Click where ${app.name(id)} is.`);
-    const found = app.find(id); // it may have been edited meanwhile
-    if (found && xy) this.correct(found, this.place(...xy));
-  }
 
   // Go to where a label helps the most points, among the user's points and the chosen tracks. From there, go to the next best frame.
   doubt = async () => {
@@ -191,10 +150,8 @@ export class Actions {
     const { app } = this;
     const { models } = app.about;
     if (!models.length) return;
-    app.depth = !app.depth;
-    $("depth").setAttribute("aria-pressed", String(app.depth));
+    app.showDepth(!app.depth);
     if (app.depth && !app.shown.some((name) => models.includes(name))) await app.showPresets([...app.shown, models[0]]);
-    app.draw();
   };
 
   // Colour every pixel of this frame, and show where these pixels are in the others.
@@ -217,7 +174,7 @@ export class Actions {
         throw error;
       }
       if (this.coloured !== coloured) return; // something else was asked for meanwhile
-      app.dense.set(model, new Frames(app.frames.count, (t) => `${coloured.address}/${t}.png${query(model)}`, app.draw));
+      app.dense.set(model, new Images(app.frames.count, (t) => `${coloured.address}/${t}.png${query(model)}`, app.draw, app.refused));
       app.draw();
     }
   };
@@ -232,6 +189,7 @@ export class Actions {
 
   save = async () => {
     const { app } = this;
+    if (app.about.notice) throw new Error(app.about.notice);
     if ($("save").disabled) return;
     const templates = templatesOf(app.points.list);
     const keeping = templates.length && post(app.address("/templates"), Object.fromEntries(templates));
@@ -285,9 +243,10 @@ export class Actions {
     app.draw();
   }
 
-  // Choose nothing; if nothing was chosen, clear the in and out points.
+  // Cancel a drag. Without one, choose nothing; if nothing was chosen, clear the in and out points.
   escape = () => {
     const { app } = this;
+    if (app.panels.filter((panel) => panel.abort()).length) return;
     if (!app.marked.size && !app.boxing && !app.asked && !app.part) app.between();
     app.use("point");
     app.asked?.done(null);
@@ -309,7 +268,7 @@ export class Actions {
     } : {
       arrowleft: () => app.show(app.t - step), arrowright: () => app.show(app.t + step),
       home: () => app.show(0), end: () => app.show(app.frames.count - 1),
-      " ": () => app.play(), h: () => (app.objects.on ? app.objects.end() : this.hide(event.shiftKey)), f2: () => (app.part ? app.renameRow() : this.choice.rename()), delete: this.remove, backspace: this.remove,
+      " ": () => app.play(), h: () => (app.objects.on ? app.objects.end() : this.labelling.hide(event.shiftKey)), v: this.labelling.confirm, f2: () => (app.part ? app.renameRow() : this.choice.rename()), delete: this.remove, backspace: this.remove,
       i: () => app.between(app.t, app.t > app.last ? undefined : app.last), o: () => app.between(app.t < app.first ? 0 : app.first, app.t),
       b: () => this.box(), m: () => app.objects.toggle(), c: app.objects.preview, n: this.doubt, t: this.trails, g: this.toggleGrid, x: app.differences.toggle, d: this.dense, p: this.depth, e: this.export, "?": () => this.ask($("help-dialog")),
       "+": () => this.zoom(1.5), "=": () => this.zoom(1.5), "-": () => this.zoom(1 / 1.5), 0: () => this.zoom(0),
@@ -330,11 +289,11 @@ export class Actions {
       }
     };
     const buttons = {
-      back: () => app.show(app.t - 1), on: () => app.show(app.t + 1), play: () => app.play(), hide: () => this.hide(), alone: () => this.hide(true), remove: this.remove,
+      back: () => app.show(app.t - 1), on: () => app.show(app.t + 1), play: () => app.play(), remove: this.remove,
       box: () => this.box(), mask: this.mask, trails: this.trails, grid: this.toggleGrid, differences: app.differences.toggle, dense: this.dense, depth: this.depth, undo: this.undo, redo: this.redo,
       point: () => app.use("point"), doubt: this.doubt, open: () => $("labels").click(), python: this.python, export: this.export, save: this.save, help: () => this.ask($("help-dialog")),
     };
-    for (const [id, act] of Object.entries({ ...buttons, ...more })) $(id).addEventListener("click", guarded(act));
+    for (const [id, act] of Object.entries({ ...buttons, ...this.labelling.buttons, ...more })) $(id).addEventListener("click", guarded(act));
     addEventListener("click", (event) => {
       if (event.detail) event.target.closest("button")?.blur(); // after a click of the mouse, the space bar plays again
     });

@@ -49,7 +49,7 @@ export class Choice {
     this.name.disabled = !own;
     this.name.textContent = found ? app.name(found.id) : "";
     this.text.textContent = found ? this.place(found) : this.hint();
-    $("doubt").hidden = Boolean(app.part) || (!app.own.count && !app.marked.size);
+    $("doubt").hidden = Boolean(app.part) || (!app.points.list.length && !app.marked.size);
     $("remove").hidden = !app.points.list.some((point) => app.marked.has(point.id));
   }
 
@@ -57,11 +57,6 @@ export class Choice {
   place(found) {
     const { app } = this;
     const [x, y, visible] = placeOf(found.tracks, found.n, app.t);
-    const outside = !app.camera.contains(x, y);
-    const occlude = app.t < Math.min(...app.placed(found)) ? "Occluded up to here" : "Occluded from here on";
-    $("hide").textContent = visible ? occlude : outside && !app.isMarkedOccluded(found.id) ? "Place here" : "Visible here";
-    $("hide").hidden = false;
-    $("alone").hidden = !visible;
     if (Number.isNaN(x)) return app.t < app.first || app.t > app.last ? "  not tracked outside the in and out points" : "  not tracked here yet";
     return `  ${x.toFixed(1)}, ${y.toFixed(1)}  ${visible ? "visible" : "occluded"}${doubted(found.tracks, found.n, app.t) ? ", low confidence" : ""}${found.tracks === app.own ? app.by() : ""}`;
   }
@@ -69,7 +64,6 @@ export class Choice {
   // What to do next, as soon as there is a picture.
   hint() {
     const { app } = this;
-    $("hide").hidden = $("alone").hidden = true;
     if (app.asked) return app.asked.text;
     if (app.part) return app.part.hint;
     if (app.marked.size) return `${app.marked.size} tracks`;

@@ -34,8 +34,8 @@ export class Exports {
     this.last[this.tool] = $("format").value;
     for (const old of $("format").querySelectorAll(".listed")) old.remove();
     const first = { point: app.points.list.length + app.about.presets.length > 0 && $("format").options[0].value };
-    for (const [label, { kind, visible }, formats] of [["Paint", paint, PAINT], ["Objects", objects, this.ofObjects]]) {
-      if (!visible.length) continue;
+    for (const [label, { kind, exportable }, formats] of [["Paint", paint, PAINT], ["Objects", objects, this.ofObjects]]) {
+      if (!exportable.length) continue;
       $("format").prepend(group(label, kind, formats));
       first[kind] = $("format").options[0].value;
     }
@@ -48,7 +48,7 @@ export class Exports {
     const { app } = this;
     const part = app.listed.find(({ kind }) => kind === this.tool);
     $("project").disabled = $("project").parentElement.hidden = $("format").value !== LABELS;
-    const each = part?.visible.map(({ key, name }) => new Option(name, key));
+    const each = part?.exportable.map(({ key, name }) => new Option(name, key));
     $("which").replaceChildren(...(!part ? this.tracks() : each.length > 1 ? [new Option(`all that are shown (${each.length})`, "all"), ...each] : each));
     app.draw();
   }
@@ -67,7 +67,7 @@ export class Exports {
   request() {
     const { app, tool } = this;
     const kind = $("format").value.replace(`${tool}:`, "");
-    const rows = (part) => part.visible.filter(({ key }) => ["all", key].includes($("which").value));
+    const rows = (part) => part.exportable.filter(({ key }) => ["all", key].includes($("which").value));
     if (tool === "object") return ["/objects/export", { format: kind, names: rows(app.objects).map(({ name }) => name) }];
     if (tool === "paint") return [`/paint/${kind}`, { layers: rows(app.paint).map(({ item }) => item) }];
     if (kind === "stmap") return [`/dense/${app.t}/stmaps${query(app.points.model)}`];
@@ -90,7 +90,7 @@ export class Exports {
     const whole = app.first === 0 && app.last === app.frames.count - 1;
     const range = tracks ? `Frames ${app.number(app.first)} to ${app.number(app.last)}, between the in and out points.` : "All frames, also outside the in and out points.";
     const waits = tracks && !app.follower.done && app.own.count > 0;
-    $("note").textContent = [!whole && range, waits && "Some frames are still a draft. The export waits until they are final."].filter(Boolean).join(" ");
+    $("note").textContent = [!whole && range, waits && "Some frames are still a draft. The export waits until they are final.", this.tool !== "point" && app.about.notice].filter(Boolean).join(" ");
     $("note").hidden = !$("note").textContent;
   }
 

@@ -18,7 +18,7 @@ export class ListedRows {
       const title = part.kind === "object" && /^\d+$/.test(row.name) ? `Object ${row.name}` : row.name;
       const hidden = part.hidden.has(row.key);
       name.firstChild.textContent = title;
-      name.title = row.error || (row.fixed ? `${title} of the drawn mask beside the video` : `${title}: double-click to rename`);
+      name.title = row.error || (row.stored ? `${title}, as the run has stored it` : row.fixed ? `${title} of the drawn mask beside the video` : `${title}: double-click to rename`);
       name.style.setProperty("--colour", row.colour);
       for (const [style, on] of Object.entries({ marked: part.on && part.chosen === row.key, off: hidden, failed: Boolean(row.error) })) line.classList.toggle(style, on);
       eye.title = eye.ariaLabel = `${hidden ? "Show" : "Hide"} ${title}`;
@@ -51,7 +51,8 @@ export class ListedRows {
 
   rename(part, key) {
     const { row, name } = this.lines.get(key) ?? {};
-    if (row?.fixed) this.app.say("An object of a drawn mask is named by its number there.", true);
+    if (row?.stored) this.app.say("Without its video, this cannot be renamed.", true);
+    else if (row?.fixed) this.app.say("An object of a drawn mask is named by its number there.", true);
     else if (name?.isConnected) askName(row.name, name, (text) => part.rename(key, text));
   }
 

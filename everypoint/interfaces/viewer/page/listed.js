@@ -1,5 +1,6 @@
 // What objects and paint have in common: they are items of the document, and each has a row that selects, renames, hides and
-// deletes it. A subclass has `rows`: { key, name, colour, present, final, marks: [{ t, visible }], fixed, error }.
+// deletes it. A subclass has `rows`: { key, name, colour, present, final, marks: [{ t, visible }], fixed, stored, error }.
+// A fixed row is no item. One that is also stored has only the results of a run, and cannot be changed.
 
 export class Listed {
   constructor(app, actions, kind) {
@@ -22,6 +23,10 @@ export class Listed {
 
   get visible() {
     return this.rows.filter(({ key }) => !this.hidden.has(key));
+  }
+
+  get exportable() {
+    return this.visible;
   }
 
   items() {

@@ -42,6 +42,7 @@ const app = {
   study: null, // what is measured of them
   asked: null, // { text, done }: the next click is an answer, and makes no point
   follower: null, // asks for their tracks
+  step: {}, // the percent of the exact tracker's present step, and of what it has prepared for that
   stuck: null, // why these will never be final
   cuts: [], // the first frames of new shots, as far as they are known
   owns: new Map(), // model of a panel -> these tracks
@@ -68,6 +69,13 @@ const app = {
     if (tool !== "point") app.marked = new Set();
     if (tool === "paint") app.objects.cutout = false; // which would cover it
     app.update();
+  },
+
+  showDepth(on) {
+    app.depth = on;
+    $("depth").ariaPressed = String(on);
+    for (const panel of app.panels) panel.depthFrames = null;
+    app.draw();
   },
 
   // The images of masks and paint that lie over the frames.
@@ -163,6 +171,7 @@ const app = {
       curves.tick();
       app.differences.tick();
       choice.draw();
+      actions.labelling.draw();
       actions.exports.explain();
       tools.draw();
       app.objects.draw();
@@ -267,15 +276,6 @@ const app = {
   // What the user calls a track.
   name: (id) => app.points.list.find((point) => point.id === id)?.name ?? id,
 
-  // The frames in which a person has placed a track.
-  placed({ tracks, n, id }) {
-    const places = app.points.list.find((point) => point.id === id)?.places ?? [{ t: tracks.queries[n][0], visible: true }];
-    return places.filter(({ visible }) => visible).map(({ t }) => t);
-  },
-
-  // Whether a person has marked a point as occluded in this frame.
-  isMarkedOccluded: (id) => app.points.list.find((point) => point.id === id)?.places.some(({ t, visible }) => t === app.t && !visible),
-
   say(text, bad = false) {
     const message = $("message");
     message.textContent = text;
@@ -286,6 +286,12 @@ const app = {
   },
 
   failed: (error) => app.say(error.message, !error.stopped),
+
+  // Call this when the server has refused an image, for which playback would wait.
+  refused(error) {
+    app.play(false);
+    app.failed(error);
+  },
 };
 
 const rows = new Rows($("rows"), app);
@@ -305,7 +311,7 @@ const videos = new Videos(app, () => {
   app.asked?.done(null);
   actions.colour(null);
 });
-Object.assign(app, { choose: actions.choose, click: actions.click, grid: actions.grid, drag: actions.drag, fill: actions.fill, showPresets: (names) => videos.showPresets(names) });
+Object.assign(app, { choose: actions.choose, click: actions.click, grid: actions.grid, drag: actions.labelling.put, fill: actions.fill, showPresets: (names) => videos.compare(names) });
 
 actions.listen({ ...tools.buttons, ...app.objects.buttons, ...app.paint.buttons });
 videos.list().catch(app.failed);

@@ -1,7 +1,7 @@
 // The Object tool: clicks and boxes mark an object, and the server follows its mask through the video.
 
+import { Images } from "./images.js";
 import { Listed } from "./listed.js";
-import { Frames } from "./player.js";
 import { same, unique } from "./points.js";
 import { get, post } from "./server.js";
 
@@ -64,10 +64,10 @@ export class Objects extends Listed {
     const { app, state } = this;
     const known = new Map(state?.rows.map((row) => [row.name, row]));
     const named = new Set([...this.entries.values()].map(({ name }) => name));
-    const drawn = [...known.values()].filter((row) => row.drawn && !named.has(row.name)).map(({ name }) => [`object:drawn ${name}`, { name, marks: [] }]);
+    const drawn = [...known.values()].filter((row) => (row.drawn || row.stored) && !named.has(row.name)).map(({ name }) => [`object:drawn ${name}`, { name, marks: [] }]);
     this.rows = [...drawn, ...this.entries].flatMap(([key, { name, marks: all }]) => {
       const marks = all.map(({ t, ends }) => ({ t: app.frameOf(t), visible: !ends })).filter(({ t }) => t !== null);
-      const fixed = known.get(name)?.drawn ?? false;
+      const fixed = Boolean(known.get(name)?.drawn || known.get(name)?.stored);
       return fixed || marks.some(({ visible }) => visible) ? [{ colour: "#98a1af", present: [], ...known.get(name), key, name, marks, fixed }] : [];
     });
     this.cutout &&= this.rows.length > 0;
@@ -82,7 +82,7 @@ export class Objects extends Listed {
       if (this.outdated) this.update();
       app.draw();
     };
-    const images = source && new Frames(app.frames.count, (t) => `${address}/${t}.png?${source}`, arrived, HELD);
+    const images = source && new Images(app.frames.count, (t) => `${address}/${t}.png?${source}`, arrived, app.refused, HELD);
     Object.assign(this, { source, images });
   }
 
@@ -123,7 +123,7 @@ export class Objects extends Listed {
     const rounded = Object.entries(place).map(([key, value]) => [key, key === "inside" ? value : Number(value.toFixed(1))]);
     const mark = { ...BLANK, t: app.number(), ...Object.fromEntries(rounded) };
     const numbers = [...this.entries.values(), ...this.rows].map(({ name, number, marks: all }) => number ?? (/^\d+$/.test(name) ? Number(name) : all.find((one) => one.mask_number)?.mask_number ?? 0));
-    const row = this.row ?? { key: `object:${unique()}`, name: String(Math.max(this.entries.size, ...numbers) + 1) };
+    const row = (!this.row?.stored && this.row) || { key: `object:${unique()}`, name: String(Math.max(this.entries.size, ...numbers) + 1) };
     const replaced = (other) => other.t === mark.t && (other.ends || (mark.x2 !== null && other.x2 !== null));
     this.chosen = row.key;
     this.hidden.delete(row.key);
@@ -139,7 +139,7 @@ export class Objects extends Listed {
   // The object is absent from this frame on, or no longer so.
   end = () => {
     const { app, ending, marks, row } = this;
-    if (!row) return;
+    if (!row || row.stored) return;
     if (ending) {
       this.change(marks.filter((mark) => mark !== ending));
       return;
@@ -168,6 +168,7 @@ export class Objects extends Listed {
 
   get hint() {
     if (!this.row) return "Click an object, or Shift-drag a box around it.";
+    if (this.row.stored) return "The results have its masks but not its marks, so a click starts another object.";
     return this.selected ? "Press Delete to remove this mark." : "Click to add, Alt-click to exclude, in any frame.";
   }
 
@@ -203,9 +204,9 @@ export class Objects extends Listed {
     if (!on) return;
     const ambiguous = here.length === 1 && here[0].x2 === null && row.marks.filter(({ visible }) => visible).length === 1 && !row.fixed;
     for (const answer of [1, 2, 3]) Object.assign($(`answer-${answer}`), { hidden: !ambiguous, ariaPressed: String(here[0]?.answer === answer) });
-    Object.assign($("object-exclude"), { hidden: !row, ariaPressed: String(this.excluding) });
-    Object.assign($("object-end"), { hidden: !row, ariaPressed: String(Boolean(this.ending)) });
-    Object.assign($("object-unmark"), { hidden: !row, disabled: !here.length });
+    Object.assign($("object-exclude"), { hidden: !row || row.stored, ariaPressed: String(this.excluding) });
+    Object.assign($("object-end"), { hidden: !row || row.stored, ariaPressed: String(Boolean(this.ending)) });
+    Object.assign($("object-unmark"), { hidden: !row || row.stored, disabled: !here.length });
     Object.assign($("object-fill"), { hidden: !row, disabled: !row?.number });
     $("object-new").hidden = !row;
     $("object-follow").hidden = state.busy || state.followed !== null;

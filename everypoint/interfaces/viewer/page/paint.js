@@ -1,7 +1,7 @@
 // The Paint tool: each layer is an image that is placed by its corners in one frame, and the server carries it through the video.
 
+import { Images } from "./images.js";
 import { Listed } from "./listed.js";
-import { Frames } from "./player.js";
 import { unique } from "./points.js";
 import { get, post, send } from "./server.js";
 
@@ -72,24 +72,38 @@ export class Paint extends Listed {
     Object.assign(this, { pictures: new Map(), colours: new Map(), results: new Map(), defaults: null, dragged: null, awaited: false });
   }
 
+  // Only a layer with a placement can be chosen or exported.
+  get row() {
+    return super.row?.stored ? undefined : super.row;
+  }
+
+  get exportable() {
+    return this.visible.filter(({ stored }) => !stored);
+  }
+
   toggle() {
     if (this.on) this.app.use("point");
     else this.choose((this.row ?? this.rows.at(-1))?.key ?? null);
-    if (this.on && !this.rows.length) $("paint-file").click();
+    if (this.on && !this.row) $("paint-file").click();
   }
 
   // Call this when layers or their results have changed. Those of frames that are not in use have no row.
   update() {
     const { app, state } = this;
     const address = app.address("/paint");
-    this.rows = [...this.entries].filter(([, { frame }]) => app.frameOf(frame) !== null).map(([key, item]) => {
+    const imagesOf = (id) => this.results.get(id) ?? new Images(app.frames.count, (t) => `${address}/${t}.png?result=${id}`, app.draw, app.refused, HELD);
+    const stored = (state?.stored ?? []).map(({ id, present }, k) => ({
+      key: `paint:stored ${k}`, name: `Paint ${k + 1}`, colour: COLOURS[k % COLOURS.length], marks: [], id, images: imagesOf(id), present, final: true, fixed: true, stored: true,
+    }));
+    const placed = [...this.entries].filter(([, { frame }]) => app.frameOf(frame) !== null).map(([key, item]) => {
       const t = app.frameOf(item.frame);
       const { id, present = [], final = false } = state?.rows[key] ?? {};
-      const images = id && (this.results.get(id) ?? new Frames(app.frames.count, (s) => `${address}/${s}.png?result=${id}`, app.draw, HELD));
+      const images = id && imagesOf(id);
       if (!this.pictures.has(item.image)) this.pictures.set(item.image, Object.assign(new Image(), { onload: app.draw, src: `${address}/images/${item.image}` }));
       if (!this.colours.has(key)) this.colours.set(key, COLOURS[this.colours.size % COLOURS.length]);
       return { key, item, name: item.name, colour: this.colours.get(key), t, marks: [{ t, visible: true }], id, images, present, final };
     });
+    this.rows = [...stored, ...placed];
     this.results = new Map(this.rows.map(({ id, images }) => [id, images]));
     if (this.on && !this.defaults) {
       const defaults = this.defaults = {};
@@ -204,7 +218,7 @@ export class Paint extends Listed {
     const shown = ([x, y]) => [x * view.scale + view.x, y * view.scale + view.y];
     for (const row of this.visible) {
       const layer = this.dragged?.key !== row.key && row.images?.at(app.t);
-      const picture = this.pictures.get(row.item.image);
+      const picture = this.pictures.get(row.item?.image);
       if (layer) context.drawImage(layer, ...frame);
       else if (row.t === app.t && picture.naturalWidth) drawBetween(context, picture, this.cornersOf(row).map(shown));
     }

@@ -1,9 +1,10 @@
 // One canvas with the video and the tracks of one preset. All panels show the same part of the frame.
 
+import { Images } from "./images.js";
 import { drawMagnifier } from "./magnifier.js";
 import { drawMarks } from "./marks.js";
 import { drawNames, onScreen, radiusOf } from "./names.js";
-import { Frames, drawTracks, nearest, placeOf } from "./player.js";
+import { drawTracks, nearest, placeOf } from "./player.js";
 
 const MOST = 64; // canvas pixels per pixel of the video
 const FINE = 6; // from this scale on single pixels have sharp edges
@@ -11,6 +12,7 @@ const MANY = 12; // from this number of points on they get smaller with the pict
 const HOLD = 300; // ms after which a press places a point under the magnifier
 const SLOW = 4; // times as far as the point moves the pointer then
 const STILL = 4; // px that a hand may move during a click
+const NUDGE = 2; // the same for a mouse or a pen on a point, which people move by small amounts
 
 // What all panels show: the middle of the view in pixels of the video, and the zoom; 1 shows the whole frame.
 export class Camera {
@@ -86,7 +88,11 @@ export class Panel {
     const { app, preset } = this;
     if (!app.depth || !app.about.models.includes(preset)) return null;
     const address = app.address(`/results/${encodeURIComponent(preset)}/depth`);
-    return this.depthFrames ??= new Frames(app.frames.count, (t) => `${address}/${t}.png`, app.draw);
+    const refused = (error) => {
+      app.showDepth(false);
+      app.failed(error);
+    };
+    return this.depthFrames ??= new Images(app.frames.count, (t) => `${address}/${t}.png`, app.draw, refused);
   }
 
   // Where the pointer is on the canvas, if the picture were not stabilised.
@@ -161,7 +167,8 @@ export class Panel {
     const last = this.pointers.get(event.pointerId);
     if (!last) return;
     if (press.kind === "pinch") this.pinch(event.pointerId, last, at);
-    press.moved ||= press.kind !== "pinch" && Math.hypot(at[0] - press.from[0], at[1] - press.from[1]) > STILL;
+    const still = press.kind === "point" && event.pointerType !== "touch" ? NUDGE : STILL;
+    press.moved ||= press.kind !== "pinch" && Math.hypot(at[0] - press.from[0], at[1] - press.from[1]) > still;
     press.to = at;
     if (press.kind === "point" && press.moved) press.found.drag?.(this.dragged(press));
     if (press.kind === "pan" && press.moved) {
@@ -205,6 +212,13 @@ export class Panel {
     this.pointers.delete(event.pointerId);
     if (!this.pointers.size) this.press = null;
     this.app.draw();
+  }
+
+  // End what the pressed pointer does, without an effect. Returns whether one was pressed.
+  abort() {
+    const pressed = this.press !== null;
+    for (const pointerId of [...this.pointers.keys()]) this.cancel({ pointerId });
+    return pressed;
   }
 
   // Where a dragged point is now: it keeps its distance from the pointer. A new one follows it slowly.

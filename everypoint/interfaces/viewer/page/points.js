@@ -1,5 +1,5 @@
-// The points of the user. A point has an id that stays, a name, a colour and places { t, x, y, visible }: its
-// query, then the corrections. Points never change; an edit makes a new list. `made` points are
+// The points of the user. A point has an id that stays, a name, a colour and places, which are the
+// labels of labels.js. Points never change; an edit makes a new list. `made` points are
 // those that the workflow has tracked as they are: their tracks are those of the presets. The others have one track per
 // motion model, and one of the exact tracker, whose model is "".
 
@@ -174,11 +174,9 @@ export class Points {
     this.edit(this.list.map((point) => (point.id === id ? how(point) : point)));
   }
 
-  // Set where a point is in frame t, or that it is hidden; without a place, forget what was said of this frame. path: as shown.
-  correct(id, t, place, path) {
+  // Give a point other places. path: its track as it is shown.
+  correct(id, places, path) {
     this.change(id, (point) => {
-      const k = point.places.findIndex((other) => other.t === t);
-      const places = k < 0 ? [...point.places, place] : point.places.toSpliced(k, 1, ...(place ? [place] : []));
       const corrected = { ...point, made: false, places };
       this.pathsOf(corrected).set(this.model, new Track(this.frames, places, path));
       return corrected;

@@ -4,6 +4,7 @@
 import { rename } from "./choice.js";
 import { ListedRows } from "./listed-rows.js";
 import { doubted, placeOf } from "./player.js";
+import { inGrid } from "./points.js";
 import { across, bars, diamonds, fresh, scrub } from "./timeline.js";
 import { DRAFT, FINAL } from "./track.js";
 
@@ -31,15 +32,19 @@ export class Rows {
     root.addEventListener("scroll", () => this.paint());
   }
 
-  // The tracks with a row: all points of the user, and the chosen tracks of every panel.
+  // The tracks with a row: all points of the user, and the chosen tracks of every panel. A saved grid counts once it is edited.
   wanted() {
-    const { own, points, marked, replaced, results, shown } = this.app;
+    const { own, points, marked, replaced, results, shown, under } = this.app;
     const places = new Map(points.list.map((point) => [point.id, point.places]));
-    const rows = own.ids.map((id, n) => ({ id, n, tracks: own, preset: null }));
-    for (const preset of shown) {
-      const tracks = results.get(preset);
-      tracks?.ids.forEach((id, n) => { if (marked.has(id) && !replaced.has(id)) rows.push({ id, n, tracks, preset }); });
-    }
+    const columns = new Map([null, ...shown].map((preset) => [preset, new Map((results.get(preset) ?? own).ids.map((id, n) => [id, n]))]));
+    const rowsOf = (id, presets) => presets
+      .filter((preset) => (!preset || results.has(preset)) && columns.get(preset)?.has(id))
+      .map((preset) => ({ id, n: columns.get(preset).get(id), tracks: results.get(preset) ?? own, preset }));
+    const rows = [...new Set([...places.keys(), ...marked])].flatMap((id) => {
+      if (columns.get(null).has(id)) return rowsOf(id, [null]);
+      if (replaced.has(id)) return [];
+      return marked.has(id) ? rowsOf(id, shown) : rowsOf(id, inGrid(id) && places.get(id).length < 2 ? [] : [under]);
+    });
     return rows.slice(0, MOST).map((row) => ({ ...row, places: places.get(row.id) ?? [] }));
   }
 
@@ -113,7 +118,8 @@ export class Rows {
     context.fillStyle = tracks.colours[n];
     bars(context, tracks.frames, [width, height], value, (known) => (known >> 1 ? look(known) : null));
     this.paintError(context, tracks, n, width, height);
-    diamonds(context, tracks.frames, [width, height], places);
+    const ends = places.filter(({ t, until }) => until > t).map(({ until }) => ({ t: until }));
+    diamonds(context, tracks.frames, [width, height], [...ends, ...places]);
   }
 
   paintError(context, tracks, n, width, height) {

@@ -7,7 +7,8 @@ const answer = async (response) => {
   throw Object.assign(new Error(error ?? "This is a bug in everypoint; the terminal shows its traceback."), { stopped });
 };
 
-const ask = async (address, options) => {
+// The response; throws an error with the server's message if it refuses.
+export const ask = async (address, options) => {
   const response = await fetch(address, options).catch(() => null);
   if (!response) throw Object.assign(new Error("The server has stopped; run everypoint view again."), { unreached: true });
   return answer(response);

@@ -126,7 +126,10 @@ export class Timeline {
     $("frame").setAttribute("aria-valuetext", app.number());
     $("cut").hidden = !app.cuts.includes(app.t);
     // No time is named: steps differ too much, by what is cached and by which points are lost.
-    const improving = this.percent % 100 ? `Draft, ${this.percent} % final` : "Draft, improving …";
+    const final = this.percent % 100 ? `${this.percent} % final` : "";
+    const { percent, prepared } = app.step;
+    const step = percent ? `${final ? "next part" : "improving"} ${percent} %` : prepared ? `preparing ${prepared} %` : "";
+    const improving = `Draft, ${[final, step].filter(Boolean).join(", ") || "improving …"}`;
     const draft = app.waiting.length ? "Tracking …" : app.stuck ? "Draft" : improving;
     $("left").textContent = app.follower.done || !app.own.count ? "" : draft;
   }

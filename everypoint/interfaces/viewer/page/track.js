@@ -17,8 +17,9 @@ export class Track {
       this.seen[t] = before.seen[k];
       this.state[t] = Number.isNaN(this.xy[2 * t]) ? UNKNOWN : DRAFT;
     }
+    for (const { t, until } of places) if (until > t) this.seen.fill(0, t, until + 1);
     for (const { t, x, y, visible } of places) {
-      if (visible) this.xy.set([x, y], 2 * t);
+      if (x !== null) this.xy.set([x, y], 2 * t);
       this.seen[t] = Number(visible);
       if (!Number.isNaN(this.xy[2 * t])) this.state[t] = DRAFT;
     }

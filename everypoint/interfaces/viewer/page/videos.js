@@ -2,8 +2,9 @@
 
 import { Document } from "./document.js";
 import { Follower } from "./follow.js";
+import { Images } from "./images.js";
 import { Camera, Panel } from "./panel.js";
-import { Frames, readTracks } from "./player.js";
+import { readTracks } from "./player.js";
 import { Points, same } from "./points.js";
 import { get, post } from "./server.js";
 import { Study } from "./study.js";
@@ -25,12 +26,12 @@ function borrowedBy(preset, tracker) {
 export class Videos {
   // cleared() is called before another video is shown.
   constructor(app, cleared) {
-    Object.assign(this, { app, cleared, opening: 0, pending: null, kept: null });
+    Object.assign(this, { app, cleared, opening: 0, pending: null, kept: null, compared: [] });
     this.opened = new Map(); // number of a video -> what it needs to be shown again as it was
     addEventListener("pagehide", () => this.flush({ keepalive: true }));
     addEventListener("beforeunload", (event) => { if (this.unsafe) event.preventDefault(); });
     document.addEventListener("visibilitychange", () => app.document?.plan(0));
-    $("elsewhere").querySelector("button").addEventListener("click", () => { $("elsewhere").hidden = true; });
+    for (const button of $("notices").querySelectorAll("button")) button.addEventListener("click", () => { button.parentElement.hidden = true; });
     addEventListener("resize", () => { if (app.about) this.arrange(); });
   }
 
@@ -92,7 +93,7 @@ export class Videos {
     ]);
     if (this.opening !== number) return;
     this.leave();
-    const images = (kind, suffix, held) => new Frames(about.frames, (t) => `videos/${number}/${kind}/${t}.${suffix}`, app.draw, held);
+    const images = (kind, suffix, held) => new Images(about.frames, (t) => `videos/${number}/${kind}/${t}.${suffix}`, app.draw, app.refused, held);
     const last = about.frames - 1;
     const { t = 0, between = [0, last], study: curves, hidden } = this.opened.get(number)?.view ?? saved.kept ?? {};
     const points = new Points(about.frames, app.edited, saved.made);
@@ -113,9 +114,11 @@ export class Videos {
     $("depth").hidden = !about.models.length;
     $("mask").hidden = !about.mask;
     $("offline").hidden = true;
-    $("elsewhere").hidden = !saved.elsewhere?.length;
-    $("elsewhere").firstChild.textContent = saved.elsewhere?.join("\n");
-    $("save").title = about.file ? "Save points, objects and paint beside the video (Ctrl+S)" : "The source of this video is missing, so nothing can be saved beside it";
+    for (const [id, text] of [["missing", about.notice], ["elsewhere", saved.elsewhere?.join("\n")]]) {
+      $(id).hidden = !text;
+      $(id).firstChild.textContent = text;
+    }
+    $("save").title = about.file ? "Save points, objects and paint beside the video (Ctrl+S)" : about.notice || "Nothing can be saved beside this video";
     this.listPresets();
     if ([...$("format").options].some(({ value }) => value === saved.export?.kind)) $("format").value = saved.export.kind;
     $("project").value ||= saved.export?.project ?? "";
@@ -123,7 +126,10 @@ export class Videos {
     app.show(t);
     this.kept = this.state;
     const preset = about.presets.find(({ name }) => name === about.tracker) ?? about.presets[0];
-    await this.showPresets(preset ? [preset.name] : []);
+    const compared = this.compared.filter((name) => about.presets.some((other) => other.name === name));
+    const shown = compared.length || !preset ? compared : [preset.name];
+    app.showDepth(app.depth && shown.some(app.modelOf));
+    await this.showPresets(shown);
     if (!this.opened.has(number) && !preset) this.carry(points).catch(app.failed);
   }
 
@@ -170,6 +176,7 @@ export class Videos {
     const { app } = this;
     if (answer?.error && answer.error !== app.stuck) app.failed(new Error(answer.error));
     app.stuck = answer?.error ?? null;
+    app.step = { percent: answer?.percent, prepared: answer?.prepared };
     app.heard();
   }
 
@@ -213,6 +220,12 @@ export class Videos {
     app.draw();
   }
 
+  // Show the presets that people have chosen, also in the videos that they open next.
+  compare(names) {
+    this.compared = names;
+    return this.showPresets(names);
+  }
+
   async showPresets(names) {
     const { app } = this;
     const presets = app.about.presets.map(({ name }) => name).filter((name) => names.includes(name));
@@ -249,7 +262,7 @@ export class Videos {
       }
       button.addEventListener("click", () => {
         const shown = app.shown.includes(name) ? app.shown.filter((other) => other !== name) : [...app.shown, name];
-        this.showPresets(shown).catch(app.failed);
+        this.compare(shown).catch(app.failed);
       });
       return button;
     }));

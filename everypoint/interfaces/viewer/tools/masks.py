@@ -16,7 +16,8 @@ from everypoint.applications.segmentation.follow import Follower, Ways, reusable
 from everypoint.applications.segmentation.objects import Objects
 from everypoint.applications.segmentation.prompts import Marked
 from everypoint.applications.segmentation.segment import each_mask
-from everypoint.applications.segmentation.stored import file_of, kept_masks, save_masks
+from everypoint.applications.segmentation.stored import file_of, kept_masks, load_masks, save_masks
+from everypoint.base.artifacts import atomic
 from everypoint.data.marks.mark import Mark
 from everypoint.errors import InputError
 from everypoint.interfaces.viewer import tasks
@@ -47,10 +48,22 @@ class Shown:
     final_presence = functools.cached_property(presence)
 
 
-class Masks:
-    """The masks of one video's objects. SAM 2 is loaded only if some are not cached."""
+def _listed_in(listing: Path) -> list[Shown]:
+    """The objects that a run has stored, without their marks."""
+    rows, folder = atomic.read_json(listing)["objects"], listing.with_name("stored")
+    return [
+        Shown(Marked(row["number"], row["name"], {}), row["file"], load_masks(folder / row["file"]), final=True)
+        for row in rows
+    ]
 
-    def __init__(self, footage: Footage, kept: Kept) -> None:
+
+class Masks:
+    """The masks of one video's objects. SAM 2 is loaded only if some are not cached.
+
+    ``stored`` is the ``objects.json`` of a run whose marks are not at hand. Its objects are shown as they are.
+    """
+
+    def __init__(self, footage: Footage, kept: Kept, stored: Path | None = None) -> None:
         self._footage = footage
         self._kept = kept
         self._folders = [kept.folder, *masks_of_run(footage)]
@@ -60,6 +73,7 @@ class Masks:
         entry = footage.entry
         drawn = marked_objects([], entry and entry.drawn_objects, footage.meta, entry, some=False)
         self._drawn = {one.name for one in drawn}
+        self._stored = _listed_in(stored) if stored else []
         self.shown: list[Shown] = []
         self.objects = Objects(footage.meta, {}, {})  # the same
         self.version = 0  # changes with any mask
@@ -75,6 +89,7 @@ class Masks:
                 "final": one.final,
                 "error": one.error,
                 "drawn": one.marked.name in self._drawn,
+                "stored": any(one is other for other in self._stored),
             }
             for one in self.shown
         ]
@@ -94,12 +109,15 @@ class Masks:
         """Replace all marks, and preview frame t, which has the newest. After an exception the earlier ones stay."""
         entry, meta = self._footage.entry, self._footage.meta
         found = marked_objects(marks, entry and entry.drawn_objects, meta, entry, some=False)
-        shown = [self._shown(one, t) for one in found]
+        taken = {value for one in found for value in (one.name, one.number)}
+        shown = [one for one in self._stored if taken.isdisjoint((one.marked.name, one.marked.number))]
+        shown += [self._shown(one, t) for one in found]
         if not all(one.final for one in shown):
             self._load()
         self._ways = reusable(self._ways, found, meta)
+        names = {one.marked.number: one.marked.name for one in shown}
         masks = {one.marked.number: one.masks for one in shown}
-        self.objects = with_source(Objects(meta, {one.number: one.name for one in found}, masks), self._footage)
+        self.objects = with_source(Objects(meta, names, masks), self._footage)
         self.shown = shown
         self.version += 1
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Collection, Sequence
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import cv2
@@ -28,18 +29,30 @@ PAUSE = 1.0  # s without another click before objects are followed
 
 
 class ObjectTool:
-    """The objects of one video. ``footage`` waits for its scan, and ``drawn`` tells whether it has drawn masks."""
+    """The objects of one video.
+
+    ``footage`` waits for its scan, ``drawn`` tells whether it has drawn masks, and ``stored`` lists the objects of a
+    run whose marks are not at hand.
+    """
 
     def __init__(
-        self, document: Document, tasks: Tasks, footage: Callable[[], Footage], kept: Kept, *, drawn: bool
+        self,
+        document: Document,
+        tasks: Tasks,
+        footage: Callable[[], Footage],
+        kept: Kept,
+        *,
+        drawn: bool,
+        stored: Path | None = None,
     ) -> None:
+        self._stored = stored
         self._document = document
         self._tasks = tasks
         self._footage = footage
         self._kept = kept
         self._lock = threading.RLock()
         self._masks: Masks | None = None
-        self._items: list[Item] | None = None if drawn else []  # for which masks are wanted
+        self._items: list[Item] | None = None if drawn or stored else []  # for which masks are wanted
         self._turn = 0  # counts the versions of that list
         self._taken = 0  # the version that the masks on screen belong to
         self._queue: Task | None = None  # the last of the short tasks, which run in order beside the following
@@ -117,7 +130,7 @@ class ObjectTool:
             with step("Loading the Object tool"):
                 from everypoint.interfaces.viewer.tools.masks import Masks  # imports torch
 
-                self._masks = Masks(footage, self._kept)
+                self._masks = Masks(footage, self._kept, self._stored)
         return self._masks
 
     # ------------------------------------------------------------------------------------------------ results

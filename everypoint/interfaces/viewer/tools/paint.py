@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from everypoint.applications.propagate.layers import Layer, rendered
-from everypoint.applications.propagate.stored import RenderedLayer, has_rendered, layer_digest, load_rendered
+from everypoint.applications.propagate.stored import FOLDER, RenderedLayer, has_rendered, layer_digest, load_rendered
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.video.masks import PALETTE
 from everypoint.errors import InputError
@@ -95,7 +95,16 @@ class PaintTool:
             "busy": busy,
             "error": task.error if task else "",
             "rows": rows,
+            "stored": [{"id": one.id, "present": one.present} for one in self._stored],
         }
+
+    @functools.cached_property
+    def _stored(self) -> list[Carried]:
+        """The layers that one preset of a run has rendered, if their placements cannot be read beside the video."""
+        results = self._video.results
+        files = sorted(results.glob(f"{FOLDER}/*/*.npz")) if results and not self._video.own_entry else []
+        layers = (load_rendered(file.parents[2], file.stem) for file in files if file.parent == files[0].parent)
+        return [Carried.of(layer) for layer in layers if layer]
 
     def follow(self, layers: Sequence[Layer] | None = None) -> Task:
         """Start a task that propagates the outdated ones of these layers, by default of all."""
@@ -126,7 +135,7 @@ class PaintTool:
 
     def png(self, t: int, result: str) -> bytes | None:
         """One frame of the result with this id, if it is still there."""
-        known = [*self._carried.values(), *self._of_run.values()]
+        known = [*self._carried.values(), *self._of_run.values(), *self._stored]
         return next((one.files[t] for one in known if one and one.id == result), None)
 
     def _known(self, layer: Layer) -> Carried | None:

@@ -50,6 +50,14 @@ class Demand(NamedTuple):
     anchored: list[str]  # the keys of all anchored points, whether it needs them or not
 
 
+class Note(NamedTuple):
+    """How far a call of the exact tracker is."""
+
+    share: float
+    preparing: bool  # the share is that of a preparation, such as the search for key frames, and not of the call
+    cancellable: bool
+
+
 Start = Callable[[dict[str, Any]], Worker]
 
 
@@ -70,6 +78,7 @@ class Followed:
     """
 
     def __init__(self, board: Board, drafts: Drafts, kept: Kept, start: Callable[[], Worker], objects_key: str) -> None:
+        self.percent = self.prepared = 0  # of the step that the exact tracker is taking, and of its preparation
         self.board = board
         self.objects_key = objects_key
         self.error = ""  # why there will be no exact tracks
@@ -109,6 +118,7 @@ class Followed:
         until = time.monotonic() + wait
         with self.board.changed:
             self._turn = turn = self._turn + 1
+            progress = self.percent, self.prepared
             self.board.changed.notify_all()  # whoever asked before does not wait any longer
             while True:
                 found = [self.board.found(key) for key in keys]
@@ -116,6 +126,7 @@ class Followed:
                 since = [n if of.reopened < n <= len(of.changes) else 0 for of, (_, n) in pairs]
                 final = [bool(of.final[within.start : within.stop].all()) for of in found]
                 new = any(len(of.changes) > n for of, n in zip(found, since, strict=True))
+                new = new or (self.percent, self.prepared) > progress
                 ended = new or all(final) or turn != self._turn or self.error != self._told_error or self._closed
                 if ended or not self.board.changed.wait(until - time.monotonic()):
                     self._told_error = self.error
@@ -150,8 +161,9 @@ class Followed:
         shares: list[float | None] = [None]
         stopped = threading.Event()
 
-        def note(share: float) -> bool:
-            shares.append(share)
+        def note(values: list[Any]) -> bool:
+            if not (told := Note(*values)).preparing:
+                shares.append(told.share)
             return not stopped.is_set()
 
         written = self._calls.submit(self._call, "dense", frame, list(map(str, files)), on_note=note)
@@ -214,10 +226,13 @@ class Followed:
     def _step(self, demand: Demand) -> None:
         """Write the exact tracker's next step to the board, or else note its error. An edit may cancel the step."""
         arguments = demand.keys, self._look, demand.within.start, demand.within.stop, demand.anchored
+
+        def note(values: list[Any]) -> bool:
+            self._advance(told := Note(*values))
+            return not told.cancellable or self.board.anchored == demand.anchored
+
         try:
-            step = self._calls.submit(
-                self._call, "step", *arguments, on_note=lambda _: self.board.anchored == demand.anchored
-            )
+            step = self._calls.submit(self._call, "step", *arguments, on_note=note)
             for keys, first, arrays, rank in step.result():
                 tracks = TracksWithError(*arrays)
                 ranks = np.broadcast_to(np.uint8(rank), tracks.visible.shape)
@@ -228,6 +243,19 @@ class Followed:
         except EverypointError as error:
             with self.board.changed:
                 self.error = str(error)
+                self.board.changed.notify_all()
+        finally:
+            self.percent = self.prepared = 0
+
+    def _advance(self, note: Note) -> None:
+        """Take note of the step's progress, and wake the page if it has another number to show."""
+        with self.board.changed:
+            before, percent = (self.percent, self.prepared), int(100 * note.share)
+            if note.preparing:
+                self.prepared = percent
+            else:
+                self.percent = max(self.percent, percent)
+            if (self.percent, self.prepared) != before:
                 self.board.changed.notify_all()
 
     def _call(self, method: str, *arguments: Any, **options: Any) -> Any:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import threading
 from collections.abc import Iterator, Sequence
 from concurrent.futures import CancelledError
@@ -19,6 +20,7 @@ from everypoint.errors import EverypointError, ResourceError
 from everypoint.interfaces.viewer.frames import open_frames
 from everypoint.interfaces.viewer.scan import footage_of
 from everypoint.interfaces.viewer.tracking.board import is_anchored, places_of
+from everypoint.interfaces.viewer.tracking.followed import Note
 from everypoint.interfaces.viewer.videos import DEFAULT_PRESET, Video
 from everypoint.pipeline.clip.clip import Clip
 from everypoint.pipeline.clip.geometry import geometry_for
@@ -31,7 +33,7 @@ class Improver:
     """Tracks the points and pixels of one video.
 
     Args:
-        notify: gets the finished share of dense tracks and of anchored points, and may cancel them.
+        notify: gets a :class:`Note` whenever a call advances, and may cancel it if the note allows that.
         video: as :meth:`Video.to_json` gives it.
         masks: the number and the packed masks of each object on screen.
     """
@@ -65,11 +67,12 @@ class Improver:
         for together in filter(None, [free, anchored if len(free) < len(new) else []]):
             queries, corrections = arrays_of(list(map(places_of, together)))
             clip, request = self._clip(self._video.preset), QuerySet(queries, together, corrections)
-            self._groups[tuple(together)] = clip.answer_in_parts(request, self._objects, self._geometry)
+            with self._reporting(cancellable=False):
+                self._groups[tuple(together)] = clip.answer_in_parts(request, self._objects, self._geometry)
         distances = self._distances(wanted, look, within)
         group = min(distances, key=lambda of: (distances[of], is_anchored(of[0])))
         try:
-            with self._cancellable() if is_anchored(group[0]) else contextlib.nullcontext():
+            with self._reporting(cancellable=is_anchored(group[0])):
                 pieces = self._groups[group].extend(look, within)
         except (EverypointError, CancelledError):
             del self._groups[group]  # its state is unknown
@@ -83,23 +86,25 @@ class Improver:
 
     def dense(self, frame: int, files: list[str]) -> str:
         """Track every pixel of a frame with ``quick``, and return the first of these files that could be written."""
-        with self._cancellable():
+        with self._reporting(cancellable=True):
             return str(_written(self._clip(DEFAULT_PRESET).dense(frame), list(map(Path, files))))
 
     @contextlib.contextmanager
-    def _cancellable(self) -> Iterator[None]:
+    def _reporting(self, *, cancellable: bool) -> Iterator[None]:
         """Notify the viewer of the progress in this block. If it cancels, that raises ``CancelledError``."""
         caller = threading.get_ident()
 
-        def listener(share: float) -> None:
+        def listener(share: float, preparing: bool = False) -> None:
             if threading.get_ident() == caller:
-                self._notify(float(share))
+                self._notify(Note(float(share), preparing, cancellable))
 
         progress.listeners.append(listener)
+        progress.preparation_listeners.append(preparing := functools.partial(listener, preparing=True))
         try:
             yield
         finally:
             progress.listeners.remove(listener)
+            progress.preparation_listeners.remove(preparing)
 
     def _clip(self, preset: str) -> Clip:
         """The video with a preset, which is opened on first use."""

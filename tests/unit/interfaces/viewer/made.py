@@ -19,7 +19,10 @@ from everypoint.base.artifacts.stored_tracks import Tracks, describe, save_track
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.base.host import worker
 from everypoint.base.track_arrays import TrackArrays, empty_tracks
+from everypoint.config.sections import FramesOptions
+from everypoint.data.video.decoding.decode import read_frames
 from everypoint.data.video.sources.content import content_of
+from everypoint.data.video.sources.discover import only_entry
 from everypoint.data.video.sources.recorded import RecordedSource, write_sources
 from everypoint.errors import EverypointError
 from everypoint.interfaces.viewer.opened import Opened
@@ -144,7 +147,8 @@ def track_saved(results: Path, presets: dict[str, float]) -> None:
 
 def make_results(folder: Path, name: str, source: Path | None = None) -> Path:
     """Results of a video as the workflow writes them: the preset "quick" and the ground truth of one of its tracks."""
-    meta = VideoMeta(name, "", "ab", 25.0, FRAMES, HEIGHT, WIDTH, HEIGHT, WIDTH)
+    source_hash = read_frames(only_entry(source), FramesOptions())[1].source_hash if source else "ab"
+    meta = VideoMeta(name, "", source_hash, 25.0, FRAMES, HEIGHT, WIDTH, HEIGHT, WIDTH)
     save_video(folder / name / "frames", frames(), meta)
     middle = np.full((1, FRAMES, 2), 0.5, np.float32)  # stays there
     atomic.save_npz(folder / name / "queries" / "annotations.npz", points=middle, occluded=np.zeros((1, FRAMES), bool))

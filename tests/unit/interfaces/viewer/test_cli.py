@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import shutil
 import signal
 import socket
 import subprocess
@@ -15,6 +16,7 @@ from pathlib import Path
 import pytest
 
 from everypoint.__main__ import main
+from everypoint.interfaces.viewer import cli
 from tests.shared import ROOT
 from tests.unit.interfaces.viewer import made
 
@@ -67,3 +69,36 @@ def test_mistakes_are_explained(tmp_path, capsys):
         port = taken.getsockname()[1]
         assert main(["view", str(made.make_video(tmp_path / "clip")), "--no-browser", "--port", str(port)]) == 1
     assert f"port {port} cannot be used" in capsys.readouterr().err
+
+
+@pytest.fixture
+def view(tmp_path, monkeypatch):
+    """Runs the command in a project, and returns the folders of results of the videos that it would serve."""
+    made.make_results(tmp_path / "project/results", "clip", made.make_video(tmp_path / "project/videos/clip"))
+    for name in ("results/report.html", "results/metrics.csv", "workflow_config.yaml"):
+        (tmp_path / "project" / name).touch()
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(cli, "serve", lambda _, application, *__: application("", ""))
+
+    def run(*arguments):
+        served = []
+        monkeypatch.setattr(cli, "_application", lambda videos, *_: served.extend(videos))
+        main(["view", *arguments])
+        return [video.results and video.results.absolute().relative_to(tmp_path).as_posix() for video in served]
+
+    return run
+
+
+def test_a_project_and_the_files_of_a_run_open_its_results(view):
+    files = "results/report.html", "results/metrics.csv", "results/clip/tracks", "results/clip/tracks/quick/tracks.npz"
+    for name in ("", "workflow_config.yaml", *files):
+        assert view(f"project/{name}") == ["project/results/clip"]
+    assert view("project/videos") == view("project", "--start", "3") == [None]
+
+
+def test_a_choice_of_frames_and_an_ambiguous_project_get_advice(view, tmp_path, capsys):
+    assert view("project/results", "--start", "3") == []
+    assert f"view the video itself, such as {tmp_path / 'project/videos/clip'}" in capsys.readouterr().err
+    shutil.copytree("project/results", "project/earlier")
+    assert view("project") == []
+    assert re.search("name one of them: earlier.* results", capsys.readouterr().err)

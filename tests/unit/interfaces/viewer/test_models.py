@@ -18,6 +18,7 @@ from everypoint.interfaces.viewer.tracking import improving
 from everypoint.interfaces.viewer.videos import find_videos
 from everypoint.motion.files import save_model
 from everypoint.motion.lattice.model import LEVELS
+from tests.browser import until
 from tests.unit.interfaces.viewer import made
 from tests.unit.interfaces.viewer.test_page_answers import at, expect_place, page_of
 from tests.unit.motion.inputs.long_tracks.made import KINDS
@@ -89,3 +90,36 @@ def test_the_page(window, results):
         page.locator("#presets button", has_text="cadex-fast").click()
         expect_place(page, "point-1", 50.5 + 11 * made.STEP, 8.5)
         expect(page.locator("#chosen p")).to_contain_text("by quick")
+
+
+@pytest.mark.slow
+def test_a_damaged_model_is_explained_and_playback_goes_on(window, results):
+    model = results / "clip/optimize/cadex-fast/model.pt"
+    model.write_bytes(model.read_bytes()[:1000])
+    with page_of(window[0].context.browser, results) as page:
+        asked = []
+        page.on("request", lambda request: "/depth/" in request.url and asked.append(request.url))
+        page.keyboard.press("p")
+        page.keyboard.press("Space")
+        expect(page.locator("#message")).to_contain_text("model.pt")
+        expect(page.locator("#depth")).to_have_attribute("aria-pressed", "false")
+        until(page, lambda: int(page.input_value("#frame")) > 3)
+        assert len(asked) <= 4  # the frame on screen and the next, each as an image and once more for the reason
+
+
+@pytest.mark.slow
+def test_a_comparison_stays_in_the_next_video_that_has_its_presets(window, results):
+    shutil.copytree(results / "clip", results / "other")
+    made.make_results(results, "plain")
+    with page_of(window[0].context.browser, results) as page:
+        page.keyboard.press("p")
+        expect(page.locator("#panels canvas")).to_have_count(2)
+        with page.expect_response("**/videos/1/results/cadex-fast/depth/0.png"):
+            page.select_option("#video", label="other")
+        expect(page.locator("#presets [aria-pressed=true]")).to_have_count(2)
+        expect(page.locator("#depth")).to_have_attribute("aria-pressed", "true")
+        page.select_option("#video", label="plain")
+        expect(page.locator("#panels canvas")).to_have_count(1)
+        expect(page.locator("#depth")).to_have_attribute("aria-pressed", "false")
+        page.select_option("#video", label="clip")
+        expect(page.locator("#panels canvas")).to_have_count(2)

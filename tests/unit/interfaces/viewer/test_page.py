@@ -159,7 +159,7 @@ def test_saved_points_show_the_tracks_of_the_presets(visit, tmp_path, monkeypatc
     page.keyboard.press("h")  # from now on the point is tracked here, and shown instead of both
     expect(page.locator("#chosen p")).to_have_text("nose  22.0, 10.0  occluded")
     page.keyboard.press("Delete")
-    expect(page.locator("#rows .row")).to_have_count(0)
+    expect(page.locator("#rows .name")).to_have_text(["quick · ear"])
     page.mouse.click(*at(page, 20, 30, 1))  # there is no track any more
     expect(page.locator("#chosen p")).to_have_text("point-1  20.0, 30.0  visible")
 

@@ -14,6 +14,7 @@ import numpy as np
 import pytest
 from playwright.sync_api import Page, expect
 
+from everypoint.base.host import progress
 from everypoint.interfaces.viewer.opened import Opened
 from everypoint.interfaces.viewer.server import make_server
 from everypoint.interfaces.viewer.tracking import improving
@@ -144,4 +145,21 @@ def test_from_the_first_click_to_the_next_start(exact, window, tmp_path, monkeyp
         expect(page.locator("#number")).to_have_text("5 / 11")
         page.locator("#rows .name", has_text="point-2").click()
         expect_place(page, "point-2", 22.5, 12.5 + BELOW)
+        expect(page.locator("#left")).to_have_text("")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("share", "text"), [(1, r"Draft, improving \d+ %"), (0, "Draft, preparing 40 %")])
+def test_progress_is_shown_before_any_frame_is_final(exact, window, tmp_path, monkeypatch, share, text):
+    def wait(wait=exact.wait):
+        with progress.within(0, share):
+            progress.tell(2, 5)
+        wait()
+
+    monkeypatch.setenv("EVERYPOINT_ASSETS", str(tmp_path / "cache"))
+    monkeypatch.setattr(exact, "wait", wait)
+    with page_of(window[0].context.browser, make_video(tmp_path / "clip")) as page:
+        page.mouse.click(*at(page, 30.5, 20.5))
+        expect(page.locator("#left")).to_have_text(re.compile(text))
+        exact.set()
         expect(page.locator("#left")).to_have_text("")

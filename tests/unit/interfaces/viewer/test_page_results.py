@@ -117,3 +117,34 @@ def test_tracks_on_which_two_presets_disagree_are_counted_and_marked(visit, resu
     page.click("#differences")
     expect(page.locator("#disagreement")).to_be_hidden()
     assert not is_marked()
+
+
+def test_labelled_points_have_rows_and_a_proposal_before_any_is_selected(visit, results, tmp_path):
+    (tmp_path / "clip.queries.csv").write_text("t,x,y,id\n0,20,10,nose\n4,20,10,nose\n0,50,10,ear\n")
+    made.track_saved(results, {"chain": 0, "quick": 0})
+    file = results / "clip" / "tracks" / "quick" / "tracks.npz"
+    tracks = load_tracks(file)
+    tracks.confidence[8, 1] = 0.3
+    save_tracks(file, tracks)
+    page = visit(results)
+    expect(page.locator("#rows .name")).to_have_text(["nose", "ear"])
+    page.get_by_role("button", name="Next uncertain frame").click()
+    expect(page.locator("#number")).to_have_text("8 / 11")
+    expect(page.locator("#chosen p")).to_contain_text("ear")
+
+
+def test_a_renamed_point_keeps_the_track_of_the_run(visit, results, tmp_path):
+    (tmp_path / "clip.queries.csv").write_text("t,x,y,id\n0,20,10,nose\n")
+    made.track_saved(results, {"chain": 5, "quick": 5})
+    page = visit(results)
+    page.locator("#rows .name").dblclick()
+    page.keyboard.type("snout")
+    page.keyboard.press("Enter")
+    save(page)
+    for again in (reload, lambda _: visit(results)):  # the second has a new server
+        again(page)
+        page.keyboard.press("End")
+        page.click("#rows .name")
+        expect(page.locator("#chosen p")).to_have_text("snout  20.0, 15.0  visible")
+        expect(page.locator("#rows .name")).to_have_text(["snout"])
+        expect(page.locator("#left")).to_be_empty()

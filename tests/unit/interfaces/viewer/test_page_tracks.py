@@ -169,30 +169,6 @@ def test_a_point_is_renamed_without_tracking_it_again(visit):
     assert all(point["have"] for again in server.asked[asked:] for point in again["points"])
 
 
-def test_a_point_is_hidden_from_here_on_or_in_one_frame(visit):
-    server = faked.Faked()
-    page = visit(server)
-    hide, alone = page.locator("#hide"), page.locator("#alone")
-    for _ in range(4):
-        page.keyboard.press("ArrowRight")
-    page.mouse.click(*at(page, 30, 10))
-    page.keyboard.press("ArrowLeft")
-    expect(hide).to_have_text("Occluded up to here")
-    page.keyboard.press("End")
-    expect(hide).to_have_text("Occluded from here on")
-    hide.click()
-    expect(hide).to_have_text("Visible here")
-    expect(alone).to_be_hidden()
-    hide.click()  # takes it back
-    expect(hide).to_have_text("Occluded from here on")
-    alone.click()
-    expect(hide).to_have_text("Visible here")
-    page.click("#save")
-    expect(page.locator("#save")).to_be_disabled()
-    (mark,) = server.saved[0]["places"][1:]
-    assert (mark["t"], mark["visible"], mark["x"] is None) == (11, False, False)
-
-
 def test_only_what_lies_between_the_in_and_out_points_is_played_and_tracked(visit):
     server = faked.Faked()
     server.finish(0, 11)

@@ -2,11 +2,13 @@
 
 import io
 import json
+import shutil
 import zipfile
 
 import numpy as np
 import pytest
 from PIL import Image
+from playwright.sync_api import expect
 
 from everypoint.applications.propagate.result import Propagated
 from everypoint.config.presets import load_preset
@@ -14,10 +16,13 @@ from everypoint.data.video.masks import PALETTE, decoded, encoded
 from everypoint.interfaces.viewer.videos import find_videos
 from everypoint.pipeline.clip.clip import Clip
 from everypoint.pipeline.stages.applications import propagate
+from tests.browser import until
 from tests.stages import call
-from tests.unit.interfaces.viewer import made
+from tests.unit.interfaces.viewer import made, test_page
+from tests.unit.interfaces.viewer.test_page_tracks import colour
 from tests.unit.interfaces.viewer.test_server import client
 
+visit = test_page.visit
 LOGO = np.full((8, 8, 4), (0, 200, 0, 255), np.uint8)
 
 
@@ -93,3 +98,15 @@ def test_a_single_image_of_paint_is_shown_as_rendered(results, tmp_path):
     Image.fromarray(image).save(tmp_path / "clip.propagate.png")
     render(results)
     assert [row["final"] for row in rows_of(client(results)).values()] == [True]
+
+
+@pytest.mark.slow
+def test_rendered_layers_are_shown_without_the_video(visit, results, tmp_path):
+    place(tmp_path / "clip.paint", logo=30)
+    render(results)
+    shutil.rmtree(tmp_path / "clip")
+    page = visit(results)
+    page.locator("#rows .paint .name").click()
+    expect(page.locator("#rows .paint .name")).to_have_text("Paint 1")
+    page.locator("#frame").fill("5")
+    until(page, lambda: colour(page, 39, 8) == [0, 200, 0, 255])

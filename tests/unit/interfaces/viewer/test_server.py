@@ -16,6 +16,7 @@ import pytest
 from starlette.testclient import TestClient
 
 from everypoint import api
+from everypoint.base.artifacts import atomic
 from everypoint.config.applications.exports import FORMATS
 from everypoint.errors import InputError, ResourceError
 from everypoint.interfaces.viewer.server import make_server
@@ -225,7 +226,7 @@ def test_dense_tracks_of_results_are_kept(results, monkeypatch):
         assert client(results).get(address).content == first
     for damaged in (False, True):
         described = results / "clip" / "frames" / "video.json"
-        described.write_text(described.read_text().replace('"ab"', '"cd"'))  # the hash of another source
+        atomic.write_json(described, atomic.read_json(described) | {"source_hash": "cd"})  # that of another source
         if damaged:
             file.write_bytes(b"")
         assert client(results).get(address).content == first

@@ -1,0 +1,76 @@
+"""Checks that a video's source is still the one that is shown, and tells people what they lack without it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from everypoint.base.artifacts.video import VideoMeta, load_meta, stored_with_meta
+from everypoint.data.assets.cache import cache_entry
+from everypoint.data.video.cache import recall, remember, stamp_of
+from everypoint.data.video.paths import is_image_name, names_in, shown
+from everypoint.data.video.sources.discover import Entry
+from everypoint.data.video.sources.growth import has_only_grown, snapshot_of
+from everypoint.errors import InputError
+from everypoint.interfaces.viewer.kept import digest_of
+from everypoint.interfaces.viewer.videos import Video
+from everypoint.pipeline.clip.runs import has_changed
+
+
+def verified(video: Video, *, cache: bool) -> Video:
+    """The video, without its source if that is not the one which its results were made from.
+
+    That reads the whole source. With ``cache``, the answer is remembered until its files change.
+    """
+    if video.results is None or video.entry is None:
+        return video
+    meta = load_meta(video.results / "frames")
+    memo = cache_entry("view") / "verified" / f"{digest_of([video.entry.path.absolute(), meta.source_hash])}.json"
+    stamp = _stamp(video.entry)
+    if cache and recall(memo, str) == stamp:
+        return video
+    if has_changed(video.entry, meta):
+        problem = f"{shown(video.entry.path)} has changed since it was tracked, so it is not used until the next run."
+        return replace(video, entry=None, problem=problem)
+    if cache:
+        remember(memo, stamp, "the content of the video is")
+    return video
+
+
+def _stamp(entry: Entry) -> str:
+    """A digest of the sizes and times of all files that have frames."""
+    files = list(entry.files)
+    if entry.kind == "images":
+        folder = entry.path if entry.path.is_dir() else entry.path.parent
+        files = [folder / name for name in sorted(names_in(folder)) if is_image_name(name)]
+    return digest_of(list(map(stamp_of, files)))
+
+
+class SourceWatch:
+    """Notices if a video's source is replaced while it is open."""
+
+    def __init__(self, video: Video) -> None:
+        self._video = video
+        self._stamp = _stamp(video.entry) if video.entry else ""
+        self._snapshot = snapshot_of(video.entry.files) if video.entry else ""
+
+    def check(self, meta: VideoMeta) -> None:
+        """Raise :class:`InputError` if the source no longer has the frames that are shown."""
+        entry = self._video.entry
+        if entry is None or _stamp(entry) == self._stamp:
+            return
+        if has_changed(entry, meta) if self._video.results else not has_only_grown(entry.files, self._snapshot):
+            what = f"{shown(entry.path)} has changed since it was opened"
+            raise InputError(what, cure="run everypoint view again")
+
+
+def notice_of(video: Video, meta: VideoMeta) -> str:
+    """What is missing and what cannot be done, for the page; empty if the video is there."""
+    if not video.problem or video.results is None:
+        return ""
+    sentences = [video.problem, "Points, measures, objects and paint cannot be saved, only exported."]
+    if video.entry is None and not stored_with_meta(video.results / "frames"):
+        sentences.append("The results of a long video have no frames, so nothing new can be tracked.")
+    elif video.entry is None and meta.size != meta.original_size:
+        (height, width), (full_height, full_width) = meta.size, meta.original_size
+        sentences.append(f"Cut-outs and paint are enlarged from {width}x{height} to {full_width}x{full_height}.")
+    return " ".join(sentences)
