@@ -99,10 +99,11 @@ class Scene:
         # A frame that was never observed has no points, so any other can take its place.
         frames = image, self._frames.get(t - 1, image), self._frames.get(far_t, image)
         cells, flows = together(lambda: self._describe(working, detail), lambda: self._flows(*frames))
-        motion = overall_motion(flows[0], self._size, frames[1], image)
+        near, far = flows
+        motion = overall_motion(near, self._size, frames[1], image)
         self._frames[t], self._t = image, t + 1
         self._frames.pop(t - max(GAPS), None)
-        return Observation(t, self._size, detail, DescriptorMap(cells, self._size), *flows, far_t, *motion)
+        return Observation(t, self._size, detail, DescriptorMap(cells, self._size), near, far, far_t, *motion)
 
     def state(self) -> State:
         """What the next observations depend on, for a checkpoint."""
