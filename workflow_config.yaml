@@ -81,8 +81,12 @@ frames:
 
 # Which points are tracked.
 queries:
-  # Track a regular grid with this many points along the longer side.
-  grid: 32
+  # Track a regular grid with this many points along the longer side. null: 32, but no grid in a video
+  # with ground truth.
+  grid: null
+  # If `grid`, `query_frame`, `refill`, `random` or `every` is set, videos with ground truth get these
+  # points too. They are not scored.
+  beside_truth: true
   # Frame in which the grid lies, counted among the used frames.
   query_frame: 0
   # auto: if the video has a mask or objects, only points inside them; ignore: all points.
@@ -100,6 +104,14 @@ queries:
   # Follow each point forwards through this many frames, including its own, and store only these.
   # Needs shards. null: through all frames.
   horizon: null
+
+# Tracks of every pixel (docs/conventions.md).
+dense:
+  # Track every pixel of these frames, counted among the used frames, through the whole video: [0].
+  # Each takes about half a byte per pixel and frame. null: none.
+  frames: null
+  # Those of `methods` that do so. Null: all that can.
+  methods: null
 
 # How marked objects are segmented (docs/objects.md).
 objects:
@@ -202,6 +214,15 @@ table:
   display_names: {}
   # Figures of papers, with source and protocol. They are shown only if the run has that protocol.
   published: []
+
+# The figures of an experiment (docs/experiments.md).
+figures:
+  # The videos whose trails, pseudo-depth and canonical space are drawn. null: the first three.
+  videos: null
+  # Frames per row of these pictures, evenly spaced from the first to the last.
+  frames: 3
+  # Width of each figure in inches. Use 6.9 to span both columns of a paper.
+  width: 3.3
 
 # How work is split into jobs, and the resources each job requests (docs/slurm.md).
 jobs:

@@ -5,10 +5,9 @@ methods: [quick, omnimotion-fast, cadex-fast]
 per_video:
   bikes: # a van hides a cyclist completely for about 20 frames
     frames: {start: 76, max_frames: 45}
+    queries: {grid: 56}
 geometry:
   enabled: true
-queries:
-  grid: 56
 paint:
   methods: [cadex-fast]
 report:

@@ -6,8 +6,6 @@ per_video:
   bikes: # a van hides a cyclist completely for about 20 frames
     frames: {start: 76, max_frames: 40}
     queries: {grid: 56}
-  occluder:
-    queries: {grid: 16}
 overrides: # about a third of the presets' steps
   omnimotion-fast: {optimize: {steps: 400}}
   cadex-fast: {optimize: {steps: 200}}

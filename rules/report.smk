@@ -128,7 +128,7 @@ use rule publish as publish_folder with:
     log:
         "<results>/{video}/logs/publish/{file}.log",
     wildcard_constraints:
-        file="export/[^/]+/[a-z-]+|propagate/[^/.][^/]*",
+        file="export/[^/]+/[a-z-]+|(?:propagate|dense)/[^/.][^/]*",
 
 
 rule report:

@@ -130,6 +130,48 @@ rule tracks:
         "--output {output.tracks:q} --log {log:q} {params.arguments:q}"
 
 
+rule dense:
+    """Follow every pixel of some frames through all frames with one preset."""
+    input:
+        frames=result("frames"),
+        meta=result("meta"),
+        model=result("model"),
+        flow=result("flow"),
+        features=result("features"),
+        own=own_files,
+    output:
+        directory("<results>/{video}/dense/.{key}/{preset}"),
+    conda:
+        placement.environment("tracks")
+    threads: jobs.threads(4)
+    resources:
+        **resources,
+    params:
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage dense --frames {input.frames:q} --meta {input.meta:q} "
+        "--model {input.model:q} --flow {input.flow:q} --features {input.features:q} "
+        "--output {output:q} --log {log:q} {params.arguments:q}"
+
+
+rule surfaces:
+    """A model's pseudo-depth and canonical space in a few frames, for the figures of an experiment."""
+    input:
+        model=result("model"),
+        own=own_files,
+    output:
+        "<results>/{video}/surfaces/{preset}/.{key}/surfaces.npz",
+    conda:
+        "../envs/torch.yaml"
+    resources:
+        **resources,
+    params:
+        **parameters,
+    shell:
+        "{params.everypoint:q} stage surfaces --model {input.model:q} --output {output:q} --log {log:q} "
+        "{params.arguments:q}"
+
+
 rule pseudo_depth:
     """Small pictures of a model's depth, for the report."""
     input:

@@ -10,6 +10,7 @@ from pydantic import Field, PositiveFloat, PositiveInt, model_validator
 from everypoint.config.base import Distinct, Options, Seconds
 from everypoint.errors import ConfigError
 
+GRID_SIDE = 32  # points, unless queries.grid is set
 STORED_MB = 500.0  # of frames at working size, above which a video is read in windows
 
 
@@ -47,7 +48,16 @@ class FramesOptions(Options):
 class QueryOptions(Options):
     """Which points are tracked in videos without a file of queries."""
 
-    grid: PositiveInt = Field(32, description="Track a regular grid with this many points along the longer side.")
+    grid: PositiveInt | None = Field(
+        None,
+        description="Track a regular grid with this many points along the longer side. null: 32, but no grid in a "
+        "video with ground truth.",
+    )
+    beside_truth: bool = Field(
+        True,
+        description="If `grid`, `query_frame`, `refill`, `random` or `every` is set, videos with ground truth get "
+        "these points too. They are not scored.",
+    )
     query_frame: Annotated[int, Field(ge=0)] = Field(
         0, description="Frame in which the grid lies, counted among the used frames."
     )
@@ -79,17 +89,40 @@ class QueryOptions(Options):
             raise ValueError("refill cannot be combined with random, every or horizon")
         return self
 
+    @property
+    def grid_side(self) -> int:
+        """The number of points along the grid's longer side."""
+        return self.grid or GRID_SIDE
+
+    @property
+    def adds_to_truth(self) -> bool:
+        """Whether a video with ground truth gets these points too. A horizon would cut its scored tracks."""
+        is_set = self.grid or self.query_frame or self.refill or self.random or self.every
+        return bool(is_set) and self.beside_truth and not self.horizon
+
 
 def ignored_beside_random(queries: Mapping[str, Any]) -> list[str]:
     """The options of the grid that some keys of the section ``queries`` change, although ``random`` replaces it."""
     names = ("grid", "query_frame", "max_points") if queries.get("random") else ()
-    return [name for name in names if queries.get(name) not in (None, QueryOptions.model_fields[name].default)]
+    defaults = {name: QueryOptions.model_fields[name].default for name in names} | {"grid": GRID_SIDE}
+    return [name for name in names if queries.get(name) not in (None, defaults[name])]
 
 
 def refuse_ignored_queries(queries: Mapping[str, Any], source: str) -> None:
     """Raise :class:`ConfigError` for the first option of :func:`ignored_beside_random`."""
     if names := ignored_beside_random(queries):
         raise ConfigError(f"{source}: {names[0]} belongs to the grid, and random replaces it", cure="set one of them")
+
+
+class DenseOptions(Options):
+    """Which frames have every pixel tracked."""
+
+    frames: Distinct[Annotated[int, Field(ge=0)]] | None = Field(
+        None,
+        description="Track every pixel of these frames, counted among the used frames, through the whole video: [0]. "
+        "Each takes about half a byte per pixel and frame. null: none.",
+    )
+    methods: Distinct[str] | None = Field(None, description="Those of `methods` that do so. Null: all that can.")
 
 
 class EvaluateOptions(Options):

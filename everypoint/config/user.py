@@ -12,9 +12,10 @@ from everypoint.config.applications.measure import MeasureOptions
 from everypoint.config.applications.reconstruction import GeometryOptions
 from everypoint.config.applications.segmentation import Segmentation
 from everypoint.config.base import Distinct, Options
-from everypoint.config.experiment import Seed, TableOptions, Variant
+from everypoint.config.experiment import FigureOptions, Seed, TableOptions, Variant
 from everypoint.config.paths import UserPath
 from everypoint.config.sections import (
+    DenseOptions,
     EvaluateOptions,
     FramesOptions,
     JobsOptions,
@@ -83,6 +84,7 @@ class Config(Options):
     containers: ContainerOptions = Field(ContainerOptions(), description="How containers are read (docs/clips.md).")
     frames: FramesOptions = Field(FramesOptions(), description="Which frames are used, and at which size.")
     queries: QueryOptions = Field(QueryOptions(), description="Which points are tracked.")
+    dense: DenseOptions = Field(DenseOptions(), description="Tracks of every pixel (docs/conventions.md).")
     objects: Segmentation = Field(Segmentation(), description="How marked objects are segmented (docs/objects.md).")
     geometry: GeometryOptions = Field(GeometryOptions(), description="Cameras and depth (docs/geometry.md).")
     paint: PaintOptions = Field(PaintOptions(), description="How paint follows its surface (docs/propagate.md).")
@@ -92,6 +94,7 @@ class Config(Options):
     exports: tuple[FormatName, ...] = Field((), description="Also write tracks for other programs, see docs/export.md.")
     report: ReportOptions = Field(ReportOptions(), description="Contents of the report.")
     table: TableOptions = Field(TableOptions(), description="The table of an experiment (docs/experiments.md).")
+    figures: FigureOptions = Field(FigureOptions(), description="The figures of an experiment (docs/experiments.md).")
     jobs: JobsOptions = Field(
         JobsOptions(), description="How work is split into jobs, and the resources each job requests (docs/slurm.md)."
     )
@@ -128,4 +131,4 @@ class Config(Options):
     @property
     def is_experiment(self) -> bool:
         """Whether the report compares the methods in a table with spreads and paired differences."""
-        return bool(self.variants or self.seeds or self.table != TableOptions())
+        return bool(self.variants or self.seeds or self.table != TableOptions() or self.figures != FigureOptions())

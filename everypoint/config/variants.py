@@ -118,13 +118,16 @@ def why_not_continued(start: Preset, preset: Preset) -> str:
 
 
 def idle_options(config: Config, runs: Mapping[str, Run]) -> Iterator[str]:
-    """Sentences about variants, seeds and overrides that change nothing in these runs."""
+    """Sentences about options that change nothing in these runs."""
     methods = {run.method: run for run in runs.values()}
     used = {name for method in methods for name in _lineage(config, method)}
     if unused := [name for name in config.variants if name not in used]:
         yield f"these variants do not run, because methods does not list them: {', '.join(unused)}."
     if config.seeds and not any(run.preset.fits_model for run in runs.values()):
         yield "seeds has no effect: only motion models depend on a seed."
+    dense = (config.dense.methods or methods) if config.dense.frames else ()
+    if unable := [name for name, run in methods.items() if name in dense and not run.preset.propagates]:
+        yield f"dense.frames has no effect on {', '.join(unable)}: quick and the motion models can track every pixel."
     first: dict[str, str] = {}
     for name, run in methods.items():
         twin = first.setdefault(json.dumps([run.preset.depends(), run.start]), name)

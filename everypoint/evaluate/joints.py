@@ -40,6 +40,8 @@ def joint_scores(joints: Joints, xy: np.ndarray, visible: np.ndarray) -> dict[st
 
 def evaluate_joints(tracks: Tracks, joints: Joints) -> dict[str, Any]:
     """As :func:`everypoint.evaluate.protocol.evaluate_tracks`, for one track per joint, in their order."""
+    if tracks.query_ids[: len(IDS)].tolist() == IDS:  # a run may have added a grid
+        tracks = tracks.select(np.arange(len(IDS)))
     if tracks.visible.shape != joints.visible.shape:
         why = f"their frames and points are {tracks.visible.shape} and {joints.visible.shape}"
         raise InputError("tracks and joints do not match", why, "track the joints of the first labelled frame")

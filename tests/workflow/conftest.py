@@ -38,7 +38,7 @@ WILDCARDS = re.compile(r"^    wildcards: (.*)$")
 TINY: dict[str, Any] = {
     "methods": ["chain"],
     "overlay": {"enabled": False, "max_side": 128},
-    "queries": {"grid": 6},
+    "queries": {"grid": 6, "beside_truth": False},
     "overrides": {
         "all": {
             "flow": {"kind": "dis", "quality": "ultrafast", "gaps": [1, 2, 4]},

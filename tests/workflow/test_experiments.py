@@ -119,6 +119,7 @@ def test_the_thesis_shares_its_long_tracks(workspace):
         "queries": 2,
         "long_tracks": 2,
         "optimize": 36,
+        "surfaces": 12,
         "tracks": 36,
         "evaluate": 36,
         "report": 1,

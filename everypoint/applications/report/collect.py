@@ -23,7 +23,8 @@ from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import ArtifactError
 
 SHARED = ("shots", "frames", "scan", "queries")  # logs of the stages that every preset of a video needs
-UNTIMED = ("publish", "pseudo_depth", "propagate", "overlay", "measure", "evaluate", "export")  # no part of a method
+# The rules whose time is no part of a method's.
+UNTIMED = ("publish", "pseudo_depth", "surfaces", "dense", "propagate", "overlay", "measure", "evaluate", "export")
 WITH_SUFFIX = ("flow", "features_part", "window", "export")  # rules whose logs end with a shard or a format
 
 logger = logging.getLogger(__name__)
@@ -65,7 +66,18 @@ def _video(folder: Path, made: Sequence[Result], presets: Mapping[str, Any], sou
         logger.warning("%s: %s", folder.name, warning)
     jobs = dict.fromkeys([*shared, *(log for parts in presets.values() for log in parts["logs"])])
     stages, warnings = summed(_times(logs, jobs)), damaged + notes_of(folder)
-    return VideoReport(folder.name, meta, results, stages, warnings, frames=frames, objects=objects, geometry=geometry)
+    truth = folder / "queries" / "annotations.npz" if any(of.stage == "evaluate" for of in made) else None
+    return VideoReport(
+        folder.name,
+        meta,
+        results,
+        stages,
+        warnings,
+        frames=frames,
+        objects=objects,
+        geometry=geometry,
+        annotations=truth,
+    )
 
 
 def _preset(logs: Path, jobs: Iterable[str], made: Sequence[Result], warnings: list[str]) -> PresetReport:
@@ -92,6 +104,8 @@ def _preset(logs: Path, jobs: Iterable[str], made: Sequence[Result], warnings: l
         table=files.get("tracks.csv"),
         exports=sorted({Path(item) for item in made if item.stage == "export"}),
         propagated=next((Path(item, "video.mp4") for item in made if item.stage == "propagate"), None),
+        dense=next((Path(item) for item in made if item.stage == "dense"), None),
+        surfaces=files.get("surfaces.npz"),
         measures=files.get("measures.csv"),
         depth=depth if (depth := files.get("pseudo_depth.npy")) and depth.exists() else None,  # older results have none
         seconds=sum(stage.seconds for stage in _times(logs, jobs) if stage.rule not in UNTIMED),

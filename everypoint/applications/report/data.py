@@ -63,6 +63,7 @@ class PresetReport:
         exports: folders with the tracks in other formats.
         measures: path of ``measures.csv``.
         depth: path of ``pseudo_depth.npy``.
+        dense: the folder with dense tracks.
         surfaces: path of ``surfaces.npz``.
         snapshots: paths of the pictures of the pseudo-depth during training, by step.
         propagated: path of the video with the user's mask or paint.
@@ -84,6 +85,7 @@ class PresetReport:
     seconds: float = 0.0
     snapshots: Mapping[int, Path] = field(default_factory=dict)
     surfaces: Path | None = None
+    dense: Path | None = None
 
     @property
     def scores(self) -> Mapping[str, Mapping[str, Any]]:

@@ -29,7 +29,7 @@ class Experiment(NamedTuple):
     baseline: str
     dataset: str = ""  # its name, if all videos are whole ones of it
     published: Sequence[Mapping[str, object]] = ()
-    name: str = ""  # of its folder; empty for one that is derived from what it compares
+    name: str = "main"  # of its folder
     display_names: Mapping[str, str] = {}  # by method
     figures: Sequence[Sequence[str]] = ()  # the fields of each FigureName
     width_inches: float = COLUMN_INCHES

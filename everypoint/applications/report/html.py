@@ -21,7 +21,7 @@ from markupsafe import Markup
 from everypoint.applications.report import plots, tables
 from everypoint.applications.report.data import PresetReport, VideoReport, modes_of, presets_of, summed
 from everypoint.applications.report.experiment import Comparison, Experiment, compare
-from everypoint.applications.report.experiment_files import TABLES, with_figures, write_experiment
+from everypoint.applications.report.experiment_files import TABLES, write_experiment
 from everypoint.applications.report.experiment_tables import FILES as TABLE_FILES
 from everypoint.applications.report.experiment_tables import score_lines, text_table
 from everypoint.applications.report.figures.catalogue import FORMATS, OF_VIDEOS
@@ -40,6 +40,7 @@ OPEN_UP_TO = 3  # with more videos, their sections are collapsed at first
 FILES = {  # what people get of a preset, as attributes of its report
     "table": "every position, for spreadsheets",
     "tracks": "the same for Python and everypoint export",
+    "dense": "the tracks of every pixel, for load_dense",
     "measures": "speeds, distances and angles",
     "overlay": "the video with its points",
     "trails": "the paths of the points",
@@ -73,7 +74,6 @@ def write_report(
         lstrip_blocks=True,
     )
     environment.filters.update(time=tables.time_text, memory=tables.memory)
-    experiment = experiment and with_figures(experiment, videos)
     results, runs = Path(out_html).parent, experiment.runs if experiment else {of: [of] for of in presets_of(videos)}
     comparisons = compare(videos, experiment) if experiment else []
     context = page_context(Path(out_html), videos, options, software, runs, comparisons)

@@ -42,6 +42,11 @@ def load_request(path: str | Path) -> QuerySet:
     return QuerySet(queries, ids.tolist(), corrections, roles_in(data), refill_in(data), int(data.get("horizon", 0)))
 
 
+def has_grid_beside_truth(entry: Entry, options: QueryOptions) -> bool:
+    """Whether a video gets the points that the options choose, besides the queries of its ground truth."""
+    return entry.is_annotated and not entry.queries and options.adds_to_truth
+
+
 def grid_shape(size: tuple[int, int], count: int) -> tuple[int, int]:
     """Rows and columns of the grid of :func:`grid_points`."""
     cell = max(size) / count
@@ -79,10 +84,10 @@ def grid_queries(meta: VideoMeta, count: int, frame: int = 0, mask: np.ndarray |
 def grid_in_masks(meta: VideoMeta, options: QueryOptions, mask_of: Masks) -> Queries:
     """The grid inside the mask of the query frame, or else in the nearest frame whose mask marks something."""
     if not 0 <= (frame := options.query_frame) < meta.frames:
-        return grid_queries(meta, options.grid, frame)  # which refuses it
+        return grid_queries(meta, options.grid_side, frame)  # which refuses it
     for t in sorted(range(meta.frames), key=lambda t: abs(t - frame)):
         if (mask := mask_of(t)) is None or mask.any():
-            return grid_queries(meta, options.grid, t, mask)
+            return grid_queries(meta, options.grid_side, t, mask)
     cure = "give a mask for one of them, or set queries.mask to ignore"
     raise InputError(f"no grid point of {meta.name} lies in its mask", "it marks nothing in the frames in use", cure)
 
@@ -93,7 +98,7 @@ def grid_on_objects(objects: Objects, options: QueryOptions) -> Queries:
     An object that lies between the nodes gets one point.
     """
     size, found = objects.meta.original_size, list[np.ndarray]()
-    nodes = grid_queries(objects.meta, options.grid, options.query_frame)[0][:, 1:]
+    nodes = grid_queries(objects.meta, options.grid_side, options.query_frame)[0][:, 1:]
     for number, masks in objects.packed.items():
         t = min((t for t, mask in enumerate(masks) if mask), key=lambda t: abs(t - options.query_frame), default=0)
         mask = objects.mask(number, t)
@@ -106,10 +111,10 @@ def grid_on_objects(objects: Objects, options: QueryOptions) -> Queries:
 
 def refill_of(meta: VideoMeta, options: QueryOptions, mask_of: Masks) -> Refill:
     """Where a grid refills: inside the mask of each frame in use, and anywhere in a frame without one."""
-    size, nodes = meta.original_size, grid_points(meta.original_size, options.grid)
+    size, nodes = meta.original_size, grid_points(meta.original_size, options.grid_side)
     masks = (np.ones((1, 1)) if mask is None else mask for mask in map(mask_of, range(meta.frames)))
     allowed = np.stack([inside_mask(nodes, mask, size) for mask in masks])
-    return Refill(nodes, max(size) / options.grid, allowed, options.max_points)
+    return Refill(nodes, max(size) / options.grid_side, allowed, options.max_points)
 
 
 def masks_of(path: Path | None, entry: Entry | None, meta: VideoMeta, size: tuple[int, int] | None = None) -> Masks:
@@ -163,13 +168,13 @@ def place_points(
 
 def expected_points(options: QueryOptions, frames: int, size: tuple[int, int]) -> int:
     """How many points the options choose in a video without masks, before a grid refills."""
-    rows, columns = grid_shape(size, options.grid)
+    rows, columns = grid_shape(size, options.grid_side)
     grids = len(range(options.query_frame, frames, options.every)) if options.every else 1
     return options.random or rows * columns * grids
 
 
 def _repeated_grid(meta: VideoMeta, options: QueryOptions, mask_of: Masks) -> tuple[np.ndarray, list[str]]:
-    nodes = grid_queries(meta, options.grid, options.query_frame)[0][:, 1:]
+    nodes = grid_queries(meta, options.grid_side, options.query_frame)[0][:, 1:]
     grids, ids = [], []
     for t in range(options.query_frame, meta.frames, options.every or 1):
         mask = mask_of(t)

@@ -54,6 +54,7 @@ MOST_SHARDS = 1024
 SWEEPS = 6  # of a walk and its refinement over all flows; flows that were dropped are computed again
 ROW = 11  # bytes of one match: two points of 2 x uint16, flags uint8, score float16
 IN_TABLE, IN_CSV, IN_EXPORT = 17, 41, 22  # bytes per point and frame of tracks.npz, tracks.csv and other formats
+IN_DENSE = 2.5  # compressed bytes per cell and frame
 LONG_TRACK, LONG_TRACK_POSITION = 8, 9  # bytes of each, with the position's visibility
 LUMA, LUMA_AND_FEATURES = 0.75, 1.25  # compressed bytes per pixel, beside the long tracks
 OVERLAY = 0.22  # bytes per pixel of a drawn frame, both videos together
@@ -306,6 +307,19 @@ def tracks(size: Size, preset: Preset, points: int) -> Cost:
         held = search.megabytes(size._replace(frames=frames))
         cost = cost._replace(seconds=cost.seconds + search.seconds(size), megabytes=cost.megabytes + held)
     return cost._replace(disk=points * (size.frames * (IN_TABLE + IN_CSV) + 44) + NOTES)
+
+
+def dense(size: Size, preset: Preset) -> Cost:
+    """Tracking every pixel of one frame, in cells of 2 px, or of 8 px where each costs a ray."""
+    grid = tracks(size, preset, 1000)  # which corrects the flows, or else stands for loading the model
+    height, width = preset.tracked_size((size.height, size.width))
+    cells, each = height * width / 4, 3e-6
+    if isinstance(preset, ModelPreset):
+        cells, each = (size.pixels / 64, 1e-4) if preset.model.has_rays else (size.pixels / 4, 3e-5)
+        grid, each = grid._replace(seconds=0.0, host=0.0), each if preset.long_tracks else 5e-4
+    positions = size.frames * cells
+    seconds, memory = grid.seconds + each * positions, grid.megabytes + 100e-6 * positions
+    return grid._replace(seconds=seconds, megabytes=memory, disk=IN_DENSE * positions)
 
 
 def _tracking(size: Size, preset: Preset, points: int) -> Cost:

@@ -30,5 +30,7 @@ def check_combinations(config: Config, runs: Mapping[str, Run], source: str) -> 
     for applies, what, cure in refusals:
         if applies:
             raise ConfigError(f"{source}: {what}", cure=cure)
+    if shards and config.dense.frames:
+        logger.warning("dense has no effect with shards.")
     if shards and config.exports:
         logger.warning("exports has no effect with shards; `everypoint export --clip NAME` writes those of one clip.")

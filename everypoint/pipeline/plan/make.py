@@ -53,8 +53,14 @@ def make_plan(
     found, config = with_clocks(config, entries), with_ranges(config, entries)
     found = without_priors(found, depth_folders(runs))
     videos = Videos(config, {entry.name: entry for entry in found}, cache)
-    if others := set(config.paint.methods or ()) - set(config.methods):
-        raise ConfigError(f"{source}: paint.methods has {min(others)!r}", cure="add it to methods too")
+    for section, methods in (("paint", config.paint.methods), ("dense", config.dense.methods)):
+        if others := set(methods or ()) - set(config.methods):
+            raise ConfigError(f"{source}: {section}.methods has {min(others)!r}", cure="add it to methods too")
+    for name in () if config.shards.size else config.figures.videos or ():
+        if name not in videos.entries and _parent(videos, name) is None:
+            raise ConfigError(
+                f"{source}: figures.videos has the unknown video {name!r}, {nearest(name, videos.entries)}"
+            )
     for name in config.per_video:
         _check_own_options(videos, name, source)
     for name in videos.entries:

@@ -27,6 +27,7 @@ from everypoint.config.user import Config
 from everypoint.config.variants import Run
 from everypoint.data.video.sources.discover import Entry
 from everypoint.pipeline.jobs import costs
+from everypoint.pipeline.plan.figures import figure_names, pictured_videos
 from everypoint.pipeline.plan.places import Places
 from everypoint.pipeline.plan.videos import Videos
 from everypoint.pipeline.stages.chain import Chain
@@ -78,6 +79,11 @@ class PlannedVideo(Video):
     @property
     def is_streamed(self) -> bool:
         return self._videos.is_streamed(self.name)
+
+    @property
+    def is_pictured(self) -> bool:
+        """The first shot stands for a video that is split."""
+        return self.name in self._plan.pictured or (self.shot == 1 and self.parent in self._plan.pictured)
 
     @property
     def points(self) -> int:
@@ -153,6 +159,11 @@ class Plan:
         """The step of a stage that has this name, or else its first one."""
         steps = self.video(video).steps
         return steps[stage, name] if name is not None else next(step for of, step in steps.items() if of[0] == stage)
+
+    @functools.cached_property
+    def pictured(self) -> list[str]:
+        """The videos that the figures of an experiment show."""
+        return pictured_videos(self.videos)
 
     def has_objects(self, video: str) -> bool:
         """Whether objects are marked beside a video."""
@@ -258,7 +269,18 @@ class Plan:
         baseline = self.config.table.baseline or next(iter(runs))
         published = self.config.table.depends()["published"]
         name = self.config.table.name or self._default_name(runs, [baseline, published])
-        return Experiment(runs, baseline, self._whole_dataset(), published, name)._asdict()
+        filters = any(preset["matches"] for preset in self.report_presets().values())
+        return Experiment(
+            runs,
+            baseline,
+            self._whole_dataset(),
+            published,
+            name,
+            self.config.table.display_names,
+            [list(figure) for figure in figure_names(self.videos, self.runs, filters=filters)],
+            self.config.figures.width,
+            self.config.figures.frames,
+        )._asdict()
 
     def _default_name(self, methods: Iterable[str], table: Any) -> str:
         """The methods' names, and a digest of all that is compared: options, seeds, videos, frames and protocol."""

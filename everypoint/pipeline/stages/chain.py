@@ -19,6 +19,7 @@ from everypoint.data.points.units import names_a_length
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.user_files import array_file, user_file, user_paths
 from everypoint.errors import ConfigError, nearest
+from everypoint.pipeline.clip.queries import has_grid_beside_truth
 from everypoint.pipeline.jobs.costs import reads_windows
 from everypoint.pipeline.stages.framework.declaration import Input, Role, Step, stage_named
 from everypoint.pipeline.stages.framework.keys import Keys, method_name
@@ -89,7 +90,8 @@ class Chain:
         config, entry = self._config, self._entry
         beside = ["annotations", "queries", *["mask"] * (config.queries.mask != "ignore")]
         beside += ["measure"] * bool(entry.measure and entry.queries and names_a_length(entry.queries))
-        is_chosen = entry.queries or entry.mask or entry.is_annotated or config.queries.mask == "ignore"
+        is_truth_alone = entry.is_annotated and not has_grid_beside_truth(entry, config.queries)
+        is_chosen = entry.queries or entry.mask or is_truth_alone or config.queries.mask == "ignore"
         return self._step(
             "queries",
             **self._footage(*beside),
@@ -255,6 +257,11 @@ class Chain:
             yield self._step("overlay", name, **self._footage(), tracks=tracks, options=config.overlay)
         if config.overlay.enabled and model:
             yield self._step("pseudo_depth", name, model=model)
+        if model and self._video.is_pictured and name == self._first_seed(run.method):
+            yield self._step("surfaces", name, model=model, depth_frames=config.figures.frames)
+        if config.dense.frames and run.preset.propagates and run.method in (config.dense.methods or [run.method]):
+            tracker = self._tracker(name) | {"objects": None}
+            yield self._step("dense", name, **tracker, dense=config.dense, seed=self._seed(name))
         if entry.measure or config.measure.model_dump(exclude_defaults=True):
             yield self._step("measure", name, tracks=tracks, file=entry.measure, options=config.measure)
         if config.exports:
@@ -270,6 +277,10 @@ class Chain:
     @functools.cached_property
     def _meta(self) -> Input:
         return self.description.file("video.json")
+
+    def _first_seed(self, method: str) -> str:
+        """The name of a method's first run."""
+        return next(name for name, run in self._runs.items() if run.method == method)
 
     def _source(self, *beside: str) -> Entry | None:
         """The source, with only these kinds of files beside it."""

@@ -24,11 +24,20 @@ from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.objects import objects_in
-from everypoint.pipeline.clip.queries import Queries, grid_in_masks, grid_queries, masks_of, place_points, refill_of
+from everypoint.pipeline.clip.queries import (
+    Queries,
+    QuerySet,
+    grid_in_masks,
+    grid_queries,
+    has_grid_beside_truth,
+    masks_of,
+    place_points,
+    refill_of,
+)
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.stages.framework.declaration import Stage, Step
 
-VERSION = 3
+VERSION = 4
 LABELS_MB_PER_SECOND = 30.0  # of the memory that reading a data set's labels takes
 
 logger = logging.getLogger(__name__)
@@ -77,20 +86,35 @@ def collect(
     return (queries, ids, sets), truth, corrections, labels.roles if labels else {}
 
 
-def _write_joints(path: Path, meta: VideoMeta, folder: Path) -> None:
+def _with_grid(scored: Queries, grid: QuerySet | None) -> Queries:
+    """The queries of the ground truth, and after them those of a grid."""
+    if grid is None:
+        return scored
+    added = grid.queries, np.array(grid.ids), np.full(len(grid.ids), "grid")
+    queries, ids, sets = (np.concatenate(column) for column in zip(scored, added, strict=True))
+    return queries, ids, sets
+
+
+def _write_queries(folder: Path, scored: Queries, grid: QuerySet | None) -> None:
+    queries, ids, sets = _with_grid(scored, grid)
+    save_queries(folder / "queries.npz", queries, ids, sets, NO_CORRECTIONS, {}, grid.refill if grid else None)
+    atomic.write_json(folder / "query_frames.json", sorted({int(t) for t in queries[:, 0]}))
+
+
+def _write_joints(path: Path, meta: VideoMeta, folder: Path, grid: QuerySet | None) -> None:
     """The files of :func:`run` for a clip of BADJA, whose protocol leaves no choice of queries."""
     from everypoint.data.video.sidecars import used_frames
     from everypoint.evaluate.joints import IDS, MODE
 
     joints = read_joints(path, used_frames(meta))
-    queries = joints.queries(meta.original_size)
-    save_queries(folder / "queries.npz", queries, np.array(IDS), np.full(len(IDS), MODE), NO_CORRECTIONS)
+    _write_queries(folder, (joints.queries(meta.original_size), np.array(IDS), np.full(len(IDS), MODE)), grid)
     points = joints.xy.swapaxes(0, 1).astype(np.float32)
     atomic.save_npz(folder / "annotations.npz", points=points, occluded=~joints.visible.T, area=joints.area)
-    atomic.write_json(folder / "query_frames.json", [joints.first])
 
 
-def _write_dataset(reader: Reader, entry: Entry, meta: VideoMeta, options: EvaluateOptions, folder: Path) -> None:
+def _write_dataset(
+    reader: Reader, entry: Entry, meta: VideoMeta, options: EvaluateOptions, folder: Path, grid: QuerySet | None
+) -> None:
     """The files of :func:`run` for a clip of a data set. Its own metrics get its labels, as arrays ``labels/NAME``."""
     from everypoint.data.video.sidecars import used_range
     from everypoint.evaluate.datasets import dataset_queries
@@ -106,17 +130,24 @@ def _write_dataset(reader: Reader, entry: Entry, meta: VideoMeta, options: Evalu
         own = {f"labels/{name}": array for name, array in vars(labels).items()}
     else:
         queries, ids, sets = queries_from_annotations(points, occluded, options.query_modes, options.query_stride, size)
-    if not len(queries):  # the clip is not scored, but the stages that follow need a point
+    if not (len(queries) or grid):  # the clip is not scored, but the stages that follow need a point
         queries, ids, sets = grid_queries(meta, 1, 0, None)
-    save_queries(folder / "queries.npz", queries, ids, sets, NO_CORRECTIONS)
+    _write_queries(folder, (queries, ids, sets), grid)
     atomic.save_npz(folder / "annotations.npz", points=points, occluded=occluded, dataset=np.array(reader.name), **own)
-    atomic.write_json(folder / "query_frames.json", sorted({int(t) for t in queries[:, 0]}))
 
 
 def _frames(entry: Entry, meta: VideoMeta, stored: Path | None) -> Any:
     from everypoint.data.video.lazy import LazyFrames
 
     return load_frames(stored.parent, verify=False) if stored else LazyFrames(entry, meta)
+
+
+def _grid_beside_truth(
+    entry: Entry, meta: VideoMeta, options: QueryOptions, frames: Any, objects: Path | None, seed: int
+) -> QuerySet:
+    """The points that the options choose, inside the video's mask or on its objects."""
+    masks = masks_of(entry.mask if options.mask == "auto" else None, entry, meta, meta.original_size)
+    return place_points(frames, meta, options, masks, objects_in(objects, meta), seed)
 
 
 def _check_against_video(path: Path, entry: Entry, meta: VideoMeta, frames: Any) -> None:
@@ -146,27 +177,34 @@ def run(
 ) -> None:
     """Write ``queries.npz``, ``annotations.npz``, ``query_frames.json`` and notes into the folder of ``output``."""
     folder, video, evaluate = output.parent, load_meta(meta.parent), evaluate or EvaluateOptions.model_validate({})
+
+    def images() -> Any:
+        return footage.frames if footage else _frames(entry, video, frames)
+
+    def added_grid() -> QuerySet | None:
+        is_wanted = has_grid_beside_truth(entry, options)
+        return _grid_beside_truth(entry, video, options, images(), objects, seed) if is_wanted else None
+
     if reader := reader_of(entry):
         with noted(folder):
-            _write_dataset(reader, entry, video, evaluate, folder)
+            _write_dataset(reader, entry, video, evaluate, folder, added_grid())
         return
     if entry.annotations is not None and is_joints(entry.annotations):
         with noted(folder):
-            _write_joints(entry.annotations, video, folder)
+            _write_joints(entry.annotations, video, folder, added_grid())
         return
     with noted(folder):
         (queries, ids, sets), truth, corrections, roles = collect(entry, video, options, evaluate, shot=shot > 0)
         arrays = set(load_arrays(entry.annotations)) if entry.annotations else set()
         rendered = "rendered" in arrays
         if entry.annotations is not None and not (rendered or "verified" in arrays):
-            _check_against_video(
-                entry.annotations, entry, video, footage.frames if footage else _frames(entry, video, frames)
-            )
+            _check_against_video(entry.annotations, entry, video, images())
         refill, found, is_grid = None, objects_in(objects, video), sets[0] == "grid"
         mask = entry.mask if options.mask == "auto" else None
-        if (found and found.names) or (is_grid and (options.random or options.every)):  # a shot may have no objects
-            images = footage.frames if footage else _frames(entry, video, frames)
-            grid = place_points(images, video, options, masks_of(mask, entry, video), found, seed)
+        if not is_grid and (added := added_grid()):
+            (queries, ids, sets), refill = _with_grid((queries, ids, sets), added), added.refill
+        elif (found and found.names) or (is_grid and (options.random or options.every)):  # a shot may have no objects
+            grid = place_points(images(), video, options, masks_of(mask, entry, video), found, seed)
             queries, ids, sets, refill = grid.queries, np.array(grid.ids), np.full(len(grid.ids), "grid"), grid.refill
         elif options.refill and is_grid:
             refill = refill_of(video, options, masks_of(mask, entry, video))
@@ -182,7 +220,7 @@ def run(
 
 def _ignored(step: Step) -> list[str]:
     """The options of the grid, if a file has the points. A shot in which it has none gets a grid."""
-    names = "grid", "query_frame", "refill", "max_points", "random", "moving", "every", "horizon"
+    names = "grid", "query_frame", "refill", "max_points", "random", "moving", "every", "horizon", "beside_truth"
     has_points = step.entry.queries and not step.arguments.get("shot")
     return [*(f"queries.{name}" for name in names), "seed"] if has_points else []
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import logging
 import textwrap
 import warnings
 from collections.abc import Sequence
@@ -46,6 +47,7 @@ def write_figures(
     Figures that only an earlier experiment in this folder had are deleted. The user's own files stay.
     """
     style = Style(experiment)
+    logging.getLogger("fontTools").setLevel(logging.WARNING)  # it logs 60 lines per PDF
     with matplotlib.rc_context(matplotlib.rcParamsDefault | RC), warnings.catch_warnings():
         warnings.filterwarnings("ignore", "Glyph .* missing from")  # a name may be in any script
         for name in experiment.figure_names:
@@ -63,8 +65,8 @@ def write_figures(
 def draw(name: FigureName, videos: Sequence[VideoReport], tables: Sequence[Comparison], style: Style) -> Figure:
     """One figure; raises :class:`NoData` if it has nothing to show. Charts cover the videos of their table."""
     if name.kind in OF_VIDEO:
-        video = next((video for video in videos if video.name == name.subject), VideoReport(name.subject))
-        return OF_VIDEO[name.kind](video, style)
+        names = name.subject, f"{name.subject}-shot01"  # the first shot stands for a video that is split
+        return OF_VIDEO[name.kind](next((of for of in videos if of.name in names), VideoReport(name.subject)), style)
     if name.kind in OF_TABLE:
         table = next((table for table in tables if table.mode == name.subject), Comparison(name.subject, "", []))
         return OF_TABLE[name.kind](table, style)

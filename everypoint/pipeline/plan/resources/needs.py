@@ -82,7 +82,9 @@ class Needs:
         if self.restores(step) or (device == "auto" and (not self._pays(step) or self._would_idle(step))):
             return False
         chosen = device == "cuda" and self._here() and devices.likely()
-        return step.uses_gpu() or (chosen and step.stage.name in ("tracks", "propagate") and step.preset.uses_torch)
+        return step.uses_gpu() or (
+            chosen and step.stage.name in ("tracks", "dense", "propagate") and step.preset.uses_torch
+        )
 
     def _pays(self, step: Step) -> bool:
         """Whether a GPU is worth its queue. For the short jobs of the fast presets it is not."""
@@ -90,7 +92,7 @@ class Needs:
             fast = isinstance(step.options, ResNet)
         elif stage in ("networks", "appearance", "propagate"):
             fast = not self._here()
-        elif stage in ("window", "tracks", "pseudo_depth"):
+        elif stage in ("window", "tracks", "pseudo_depth", "surfaces", "dense"):
             fast = isinstance(step.preset, ModelPreset) and step.preset.long_tracks is not None
             if fast and stage == "tracks" and step.preset.refine:  # the refinement runs on the CPU
                 return False

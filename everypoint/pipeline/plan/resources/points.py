@@ -14,7 +14,7 @@ from everypoint.config.tracking.appearance import MIN_LABELS
 from everypoint.data.video.datasets.base import TRACKS
 from everypoint.data.video.datasets.registry import reader_of
 from everypoint.errors import ArtifactError, InputError
-from everypoint.pipeline.clip.queries import expected_points
+from everypoint.pipeline.clip.queries import expected_points, has_grid_beside_truth
 from everypoint.pipeline.plan.videos import Videos
 
 if TYPE_CHECKING:
@@ -39,6 +39,8 @@ def count_points(videos: Videos, video: str, made: str | None = None) -> int:
             shapes = atomic.npz_shapes(made)
             points, corrections = shapes["queries"][0], shapes.get("corrections", (0,))[0]
             return points + min(corrections, 2 * points)  # each label is tracked only to its neighbours
+    if has_grid_beside_truth(videos.entry(video), videos.queries_of(video)):
+        return TRACKS + grid
     return TRACKS if _has_own_queries(videos, video) else _rows(labels) or grid
 
 

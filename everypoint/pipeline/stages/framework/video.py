@@ -83,9 +83,14 @@ class Video:
         return False
 
     @property
+    def is_pictured(self) -> bool:
+        """Whether the figures of an experiment show it."""
+        return False
+
+    @property
     def points(self) -> int:
         """The number of queries, for estimates."""
-        return self.config.queries.grid**2
+        return self.config.queries.grid_side**2
 
     @property
     def may_have_enough_labels(self) -> bool:

@@ -5,7 +5,6 @@ import io
 import json
 import shutil
 import subprocess
-from dataclasses import replace
 from xml.etree import ElementTree
 
 import numpy as np
@@ -126,32 +125,20 @@ def folders_after(results, videos, experiment):
 
 @pytest.mark.slow
 def test_an_experiment_keeps_its_table_and_figures_through_later_runs(tmp_path):
-    first = folders_after(tmp_path, VIDEOS, Experiment(RUNS, "base"))
+    experiment = Experiment(RUNS, "base", figures=[("scores", "strided"), ("training",)])
+    first = folders_after(tmp_path, VIDEOS, experiment)
     (files,) = first.values()
     assert files["table.csv"] == (tmp_path / "report/table.csv").read_bytes()
-    for name in ("scores-strided", "thresholds-strided", "training"):
+    for name in ("scores-strided", "training"):
         assert files[f"{name}.pdf"].startswith(b"%PDF")
         assert ElementTree.fromstring(files[f"{name}.svg"]).tag.endswith("svg")
     assert b"<!-- 63.0 -->" in files["scores-strided.svg"]
-    assert folders_after(tmp_path, VIDEOS, Experiment(RUNS, "base")) == first
-    later = folders_after(tmp_path, VIDEOS[:1], Experiment(RUNS, "base"))
+    assert folders_after(tmp_path, VIDEOS, experiment) == first
+    later = folders_after(tmp_path, VIDEOS[:1], Experiment(RUNS, "base", name="other"))
     assert len(later) == 2
     assert later.items() >= first.items()
     assert folders_after(tmp_path, VIDEOS, None) == later
     assert not list(tmp_path.glob("report/table.*"))
-
-
-@pytest.mark.slow
-def test_a_named_experiment_loses_the_figures_of_the_one_that_it_replaces(tmp_path):
-    named = Experiment(RUNS, "base", name="mine")
-    before = folders_after(tmp_path, VIDEOS, named)["mine"]
-    (tmp_path / "report/experiments/mine/teaser.pdf").write_bytes(b"%PDF")
-    unscored = [
-        replace(of, results={run: replace(one, metrics=None) for run, one in of.results.items()}) for of in VIDEOS
-    ]
-    after = folders_after(tmp_path, unscored, named)["mine"]
-    assert {"scores-strided.pdf", "thresholds-strided.svg"} <= before.keys()
-    assert {name for name in after if name.endswith((".pdf", ".svg"))} == {"training.pdf", "training.svg", "teaser.pdf"}
 
 
 @pytest.mark.slow

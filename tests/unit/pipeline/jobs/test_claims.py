@@ -53,7 +53,7 @@ def test_jobs_take_all_gpus_and_share_none(name, fields, new_process, monkeypatc
     own = ["--results=results"] if name == "shard" else ["--key=key", "--store=store", "--options=unreadable"]
     for count in (0, 1, 1, 1, 1):
         new_process()
-        flags = [flag for flag in own if name != "pseudo_depth" or "options" not in flag]
+        flags = [flag for flag in own if name not in ("pseudo_depth", "surfaces") or "options" not in flag]
         stage.main([name, f"--output={fields.outputs[0]}", f"--log={fields.log}", f"--gpus={count}", *flags])
     assert ",".join(seen) == "cpu,0,1,2,3"
 

@@ -136,7 +136,7 @@ def test_options_of_one_video_and_of_one_shot(videos):
     assert plan.step("a", "frames").options.start == 3
     assert plan.step("a-shot02", "frames").options.stride == 2
     assert plan.step("b", "frames").options.start == 0
-    assert [plan.step(name, "queries").options.grid for name in ("a", "a-shot01", "a-shot02")] == [32, 32, 5]
+    assert [plan.step(name, "queries").options.grid_side for name in ("a", "a-shot01", "a-shot02")] == [32, 32, 5]
 
 
 def test_shots(videos):

@@ -86,6 +86,7 @@ def submitted_jobs(plan, preset: str, video: str = "cows"):
 @pytest.mark.parametrize("device", ["auto", "cpu", "cuda"])
 def test_every_request_holds(device, dataset, partitions, tmp_path):
     keys = {"dataset": str(dataset), "videos": None, "results": str(tmp_path), "methods": preset_names()}
+    keys |= {"dense": {"frames": [0]}, "figures": {"videos": ["cows"]}}
     keys["geometry"] = {"enabled": True, "depth": {"kind": "depth-anything"}}
     keys["overrides"] = {"motion-model": {"windows": {"frames": 64}}, "cadex-fast": {"source": "cotracker"}}
     needs, quiet = (

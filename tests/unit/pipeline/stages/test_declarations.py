@@ -38,6 +38,7 @@ def test_the_flags_of_a_command_give_the_arguments_of_its_step(preset, tmp_path,
     for name in ("-a '$(b)'.mp4", "-a '$(b)'.queries.csv", "-a '$(b)'.objects.csv", "-a '$(b)'.propagate.png"):
         (tmp_path / "videos" / name).touch()
     keys = {"methods": [preset], "seed": 2, "geometry": {"enabled": True}, "measure": {"lens": LENS}}
+    keys |= {"dense": {"frames": [0, 3]}, "figures": {"frames": 4}}
     plan = make_plan(keys, "c.yaml")
     for step in plan.video(*plan.videos.entries).steps.values():
         flags = parser_of(step.stage).parse_args([*words_of(step), "--output=o", "--key=k", "--store=s"])

@@ -1,0 +1,88 @@
+"""Stage dense: every pixel of the chosen frames, followed through all frames by one preset."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+from everypoint.base.artifacts.folder import FolderWriter
+from everypoint.config.cost import NOTES, Cost
+from everypoint.config.sections import DenseOptions
+from everypoint.config.trackers import Preset
+from everypoint.data.video.sources.discover import Entry
+from everypoint.errors import InputError
+from everypoint.pipeline.clip.footage import Footage
+from everypoint.pipeline.jobs import costs
+from everypoint.pipeline.jobs.device import prepare
+from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, UserFile
+from everypoint.pipeline.stages.framework.video import job_footage
+from everypoint.pipeline.stages.tracks import model_file
+
+VERSION = 1
+
+logger = logging.getLogger(__name__)
+
+
+def run(
+    *,
+    meta: Path,
+    options: Preset,
+    dense: DenseOptions,
+    preset: str,
+    output: Path,
+    device: str,
+    threads: int,
+    seed: int = 0,
+    frames: Path | None = None,
+    entry: Entry | None = None,
+    footage: Footage | None = None,
+    model: Path | None = None,
+    imported: UserFile | None = None,
+    flow: Sequence[Path] = (),
+    features: Path | None = None,
+    resized: bool = False,
+    digest: str = "",
+) -> None:
+    """Write a folder with ``frame-N.npz`` for each of ``dense.frames``. Other arguments are those of the stage tracks.
+
+    Videos differ in length, so frames beyond the end are left out with a warning, unless all are.
+    """
+    from everypoint.pipeline.clip.clip import Clip
+
+    prepare(device, threads, network=options.needs_device or (options.uses_torch and device != "cpu"))
+    footage = job_footage(footage, meta, frames, entry, resized=resized or entry is None, device=device, seed=seed)
+    count = footage.meta.frames
+    wanted = dense.frames or ()
+    chosen = [frame for frame in wanted if frame < count]
+    if not chosen:
+        raise InputError(f"{footage.meta.name} has none of dense.frames", f"{count} frames are used", "choose others")
+    stored: dict[str, Any] = {"model": model_file(model, imported), "flow": flow, "features": features}
+    clip, folder = Clip.of(footage, preset, options, **stored, threads=threads), FolderWriter(output, digest)
+    for frame in chosen:
+        if not folder.has(name := f"frame-{frame}.npz"):
+            folder.add(name, clip.dense(frame).save)
+    if len(chosen) < len(wanted):
+        logger.warning("some of dense.frames are left out, because only %d frames are used", count)
+    folder.publish()
+
+
+def _cost(step: Step) -> Cost:
+    size = step.video.size
+    count = sum(frame < size.frames for frame in step.arguments["dense"].frames)
+    one = costs.dense(size, step.options)
+    return one.repeated(count)._replace(disk=count * one.disk + NOTES)
+
+
+STAGE = Stage(
+    __name__,
+    per="preset",
+    role=Role.PRESENTATION,
+    ignored=lambda _: ("dense.methods",),
+    weights=lambda step: [] if step.options.fits_model else [step.options],  # a fitted model needs none
+    gpu_speed=8.0,
+    needs_device=lambda step: step.options.needs_device,
+    cost=_cost,
+    imports=("everypoint.trackers.clip",),
+)
