@@ -102,7 +102,7 @@ def _with_origins(header: list[str], lines: list[tuple[list[str], list[Row]]]) -
         table = markdown([*header, "version"], [[*cells, distinct(rows, "version")] for cells, rows in lines])
     else:
         table = markdown(header, [cells for cells, _ in lines])
-    return f"{table}\n\n<sub>Version {versions} ({commits}), on {processors}.</sub>"
+    return f"{table}\n\n<sub>Measured with version {versions} (commit {commits}) on {processors}.</sub>"
 
 
 def definitions() -> dict[str, Table]:
