@@ -23,12 +23,13 @@ CLIPS = ("flies", "dancer", "dog", "horsejump-high")
 NEAR = 8 / 256  # of the frame's width and height
 MIN_SPAN_FRAMES = 100  # the labels of a shorter track are as far apart as those of a track through the whole video
 LINES = "straight lines"
+WITHOUT_LEARNING = "quick without learning"
 
 
 def main() -> None:
     """Print one row per method."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--methods", nargs="+", default=["draft", "quick"], metavar="PRESET")
+    parser.add_argument("--methods", nargs="+", default=["draft", WITHOUT_LEARNING, "quick"], metavar="PRESET")
     parser.add_argument("--labels", type=int, default=5, metavar="N", help="per point")
     given = parser.parse_args()
     titles = ["within 8 px, %", *CLIPS, "confident, %", "of these within 8 px, %", "seconds per clip"]
@@ -38,7 +39,8 @@ def main() -> None:
         rows = np.array([scores(video, method, given.labels) for video in videos])
         near, *others = rows.mean(0)
         cells = ("" if np.isnan(value) else f"{value:.1f}" for value in (near, *rows[:, 0], *others))
-        print(f"| {method if method == LINES else f'`{method}`'} | {' | '.join(cells)} |", flush=True)
+        name = method if method in (LINES, WITHOUT_LEARNING) else f"`{method}`"
+        print(f"| {name} | {' | '.join(cells)} |", flush=True)
 
 
 def scores(video: Path, method: str, count: int) -> list[float]:
@@ -49,7 +51,8 @@ def scores(video: Path, method: str, count: int) -> list[float]:
     scored, started = known & ~labelled, time.process_time()
     if method == LINES:
         return [100 * (np.linalg.norm(interpolated(xy, labelled) - xy, axis=-1) < NEAR)[scored].mean(), *[np.nan] * 3]
-    clip = everypoint.open_clip(video, method, on_cut="ignore", reuse=False)
+    preset, options = ("quick", {"appearance": None}) if method == WITHOUT_LEARNING else (method, None)
+    clip = everypoint.open_clip(video, preset, options=options, on_cut="ignore", reuse=False)
     sides, (n, t) = np.array(clip.meta.original_size[::-1]), np.nonzero(labelled.T)
     places, later = np.column_stack([t, xy[t, n] * sides]).astype(np.float32), np.diff(n, prepend=-1) == 0
     found = clip.track(places[~later], None, everypoint.Corrections(n[later], places[later], later[later]))
