@@ -24,8 +24,10 @@ from tests.workflow.zygote import forking_python
 
 pytestmark = pytest.mark.slow
 PAGE = "chain.md"
-FIRST_RUN, AFTER_A_CHANGE, TABLE, OWN_RULE, ON_SLURM, ON_TAPVID = map(str.splitlines, page_blocks("sh", PAGE))
-CHANGE, VARIANTS = map(yaml.safe_load, page_blocks("yaml", PAGE))
+FIRST_RUN, AFTER_A_CHANGE, TABLE, OWN_RULE, ON_SLURM, ON_TAPVID, RENDER, FIGURE = map(
+    str.splitlines, page_blocks("sh", PAGE)
+)
+CHANGE, VARIANTS, ABLATION = map(yaml.safe_load, page_blocks("yaml", PAGE))
 SHORT = KINDS["omnimotion-fast"] | {
     "flow": {"iterations": 2},
     "features": {"short_side": 56},
@@ -149,6 +151,19 @@ def test_tapvid_is_scored_by_the_papers_protocol(tmp_path):
     assert "Wang et al." in next(
         row["note"] for row in rows if row["mode"] == "strided"
     )  # whose figures need all 30 videos
+
+
+def test_the_page_ends_in_a_figure_that_its_commands_draw(tmp_path):
+    fetch_weights()
+    typed(tmp_path, [RENDER[0] + " --frames 4 --size 64x96", *RENDER[1:]])
+    short = {"seeds": [0, 1], "overrides": {"all": {"optimize": {"steps": 10, "score_every": 5}}}}
+    configure(tmp_path, deep_merge(ABLATION, short))
+    typed(tmp_path, FIGURE)
+    figure = tmp_path / FIGURE[0].split()[-1]
+    texts = set(re.findall("<!-- (.*?) -->", figure.with_suffix(".svg").read_text("utf-8")))
+    assert {"training steps", *ABLATION["table"]["display_names"].values()} <= texts
+    for name in ("trails", "depth", "canonical"):
+        assert 'id="axes_1"' in (figure.parent / f"videos/occluder/{name}.svg").read_text("utf-8")
 
 
 def test_the_chain_of_cotracker_has_the_same_filter(tmp_path, monkeypatch):
