@@ -136,7 +136,7 @@ def become(call: dict[str, Any], files: list[int], python: str) -> NoReturn:
             os.dup2(file, number)
             os.close(file)
         if not os.environ.get(REAL_JOBS):
-            sys.executable = python
+            sys.executable = sys.modules["everypoint.pipeline.plan.patches.commands"].EVERYPOINT[0] = python
         sys.path[1:1] = filter(None, os.environ.get("PYTHONPATH", "").split(os.pathsep))
         sys.argv = call["argv"][call["argv"][0] == "-P" :]
         exec(os.environ.get(PRELUDE, ""), {})
