@@ -55,8 +55,9 @@ def test_new_times_alone_run_nothing(workflow):
     assert workflow.finished("-n").jobs == []
 
 
-def test_a_damaged_file_is_made_again(workflow):
-    """The stage that reads it refuses it; the next run restores it."""
+def test_a_large_damaged_file_is_made_again(workflow, monkeypatch):
+    """No plan reads it, but the stage that does refuses it; the next run restores it."""
+    monkeypatch.setattr(workflow, "prelude", "import everypoint.pipeline.plan.places as of; of.LINK_BYTES = 0")
     (damaged,) = workflow.results.glob("scene/flow/*/1of1/*.npy")
     content = bytearray(damaged.read_bytes())
     content[len(content) // 2] ^= 1

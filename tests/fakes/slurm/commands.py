@@ -5,6 +5,7 @@ from __future__ import annotations
 import fcntl
 import json
 import os
+import re
 import subprocess
 import sys
 import time
@@ -58,7 +59,7 @@ def option(arguments: list[str], *names: str) -> str:
 def sbatch(arguments: list[str]) -> int:
     with alone():
         number = len(list(FOLDER.glob("job-*.json"))) + 1
-        name = option(arguments, "--comment")
+        name = re.sub(r"_[0-9a-f]{20}\b", "", option(arguments, "--comment"))  # without its key
         tries = sum(json.loads(path.read_text())["name"] == name for path in FOLDER.glob("job-*.json"))
         told = fates()["jobs"].get(name, [])
         fate = told[tries] if tries < len(told) else ""

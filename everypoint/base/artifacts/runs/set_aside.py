@@ -15,7 +15,7 @@ def set_aside_damaged(path: Path, known_as: Path | None = None) -> Path:
     """Move a damaged file or folder into the hidden folder beside it, or beside ``known_as``. Returns its path."""
     known_as = known_as or path
     target = known_as.parent / FOLDER / f"{known_as.name}.damaged"
-    target.parent.mkdir(exist_ok=True)
+    target.parent.mkdir(parents=True, exist_ok=True)
     remove(target)
     system.patiently(os.replace, path, target)
     return target
