@@ -107,7 +107,7 @@ def with_a_model_and_depth(root):
     for t in range(FRAMES):
         np.save(root / f"depth/clip/{t:05d}.npy", np.random.default_rng(t).uniform(1, 2, (64, 96)).astype("f4"))
     own = Workflow.defaults["overrides"]
-    model = own["motion-model"] | {"depth": {"kind": "file", "folder": "user/depth"}}
+    model = own["motion-model"] | {"depth": {"kind": "file", "folder": "user/depth/{video}"}}
     return {"videos": ["user/clip.mp4"], "methods": ["motion-model"], "overrides": own | {"motion-model": model}}
 
 

@@ -85,7 +85,7 @@ def test_bytes_are_foretold_within_a_quarter(workflow, plan):
         found = total(jobs_of(Needs(plan, here=lambda: True), video))
         assert found.bytes == pytest.approx(written(workflow.results / video), rel=0.25), video
     assert before.bytes == pytest.approx(written(workflow.results), rel=0.25)
-    after = estimate(plan)
+    after = estimate(make_plan(workflow.config, "my.yaml"))
     assert after.bytes == before.bytes
     assert after.to_come < 0.2 * before.bytes  # the page, which is made again whenever anything is
 

@@ -39,7 +39,7 @@ def run(command, folder, clone):
     environment |= {"URL": str(ROOT), "PROGRAMS": str(programs)}
     done = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout + done.stderr
+    return done.stderr + done.stdout
 
 
 def test_two_commands_lead_to_the_demos_report(clone):

@@ -35,7 +35,7 @@ def start(folder, python: str) -> subprocess.Popen:
 @pytest.mark.slow
 def test_terminating_it_ends_snakemake_and_its_jobs(folder):
     with start(folder, sys.executable) as run:
-        assert run.stdout.readline() == "2 videos, preset chain: 7 jobs\n"  # and the first ones are starting
+        assert run.stdout.readline() == "2 videos, preset chain: 9 jobs\n"  # and the first ones are starting
         run.send_signal(signal.SIGTERM)
         rest = run.stdout.read()  # until the last process that could write has ended
     assert run.returncode == 128 + signal.SIGTERM

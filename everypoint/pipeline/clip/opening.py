@@ -148,7 +148,7 @@ def of_job(meta: str, frames: str | None, entry: Entry | None, *, resized: bool 
 def frames_for(meta: str, frames: str | None, entry: Entry | None) -> np.ndarray:
     """The frames of a job: ``frames.npy`` if it is among the inputs, else those of the source, read on demand."""
     if frames or entry is None:
-        return load_frames(Path(meta).parent)
+        return load_frames(Path(frames or meta).parent)
     from everypoint.data.video.lazy import LazyFrames
 
     return cast(np.ndarray, LazyFrames(entry, load_meta(Path(meta).parent)))
