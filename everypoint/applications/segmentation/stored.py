@@ -51,7 +51,7 @@ def kept_masks(*paths: Path) -> list[bytes] | None:
     return None
 
 
-def load_objects(listing: str, meta: VideoMeta) -> Objects:
+def load_objects(listing: str | Path, meta: VideoMeta) -> Objects:
     """The objects that the stage has listed in ``objects.json``."""
     rows = atomic.read_json(listing)["objects"]
     masks = {row["number"]: load_masks(Path(listing).with_name("stored") / row["file"]) for row in rows}
