@@ -1,5 +1,6 @@
 """The tracks that users hold: the stored ones, with methods that measure, draw and export them."""
 
+import contextlib
 import logging
 import os
 from collections.abc import Mapping
@@ -13,7 +14,7 @@ from everypoint.applications.exports.cameras import save_tapvid3d, write_cameras
 from everypoint.applications.exports.derived import DERIVED, write_derived
 from everypoint.applications.exports.formats import write
 from everypoint.applications.exports.stmap import save_stmaps
-from everypoint.applications.measure.curves import Measures, measures_of
+from everypoint.applications.measure import curves
 from everypoint.applications.measure.plane import Plane, plane_of
 from everypoint.applications.reconstruction import result as stored_geometry
 from everypoint.applications.report.overlay import draw_overlay
@@ -27,6 +28,15 @@ from everypoint.errors import InputError
 from everypoint.trackers.next_label import frames_to_label
 
 logger = logging.getLogger(__name__)
+
+
+class Measures(curves.Measures):
+    """What :meth:`Tracks.measure` returns. See docs/measure.md."""
+
+    def save(self, path: str | os.PathLike[str], *, overwrite: bool = False) -> None:
+        """Write ``measures.csv``, as the workflow does. ``overwrite`` is as in :meth:`Tracks.export`."""
+        with writing(path, overwrite=overwrite):
+            super().save(path)
 
 
 @dataclass(frozen=True, repr=False)
@@ -107,7 +117,8 @@ class Tracks(stored_tracks.Tracks):
 
     def measure(self, **options: Any) -> Measures:
         """Speeds, distances and angles. ``options`` are those of the section ``measure`` in docs/config.md."""
-        return measures_of(self.unrolled(), options)
+        tracks = self.unrolled()
+        return Measures(tracks, curves.measure_options(tracks, options))
 
     def frames_to_label(self, count: int = 3) -> list[int]:
         """Up to so many frames in which a label would help the most points, the best first; see docs/few-labels.md."""
@@ -193,6 +204,16 @@ class Geometry(stored_geometry.Geometry):
     """
 
     frames: Any = None
+
+    def save(self, folder: str | os.PathLike[str], *, overwrite: bool = False) -> None:
+        """Write ``geometry.npz``, ``depth.npy`` and ``moving.npy`` into a folder, as the workflow does.
+
+        ``overwrite`` is as in :meth:`Tracks.export`. If one of the files is refused, none is written.
+        """
+        with contextlib.ExitStack() as guards:
+            for name in (stored_geometry.CAMERAS, stored_geometry.DEPTH, stored_geometry.MOVING):
+                guards.enter_context(writing(os.path.join(folder, name), overwrite=overwrite))
+            super().save(folder)
 
     def export(
         self,

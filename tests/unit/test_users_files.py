@@ -20,6 +20,7 @@ WRITERS = {
     "out.csv": lambda tracks, path, **options: tracks.export("csv", path, **options),
     "out.slp": lambda tracks, path, **options: tracks.export("sleap", path, **options),
     "measures.csv": lambda tracks, path, **options: tracks.export("measures", path, **options),
+    "speeds.csv": lambda tracks, path, **options: tracks.measure().save(path, **options),
     "out.npz": lambda tracks, path, **options: tracks.save(path, **options),
     "out.mp4": lambda tracks, path, **options: tracks.draw(path, **options),
 }
@@ -38,6 +39,19 @@ def test_only_our_own_unchanged_file_is_replaced(name, tracks, tmp_path):
     write(tracks, path, overwrite=True)
     assert path.read_bytes() != edited
     assert [copy.read_bytes() for copy in tmp_path.glob("*.before*")] == [edited]
+
+
+@pytest.mark.slow
+def test_geometry_spares_a_users_depth(tmp_path):
+    geometry = everypoint.reconstruct(np.array(sliding(4, 0.5)))
+    (tmp_path / "depth.npy").write_bytes(b"measured")
+    with pytest.raises(InputError, match="depth.npy already exists"):
+        geometry.save(tmp_path)
+    assert [path.name for path in tmp_path.iterdir()] == ["depth.npy"]
+    geometry.save(tmp_path, overwrite=True)
+    geometry.save(tmp_path)
+    assert [copy.read_bytes() for copy in tmp_path.glob("*.before*")] == [b"measured"]
+    assert everypoint.load_geometry(tmp_path).depth.shape == geometry.depth.shape
 
 
 def test_the_command_does_the_same(tracks, tmp_path, monkeypatch):

@@ -191,7 +191,7 @@ def check_replaceable(folder: Path) -> None:
     if not folder.is_dir():
         raise InputError(f"{folder} is a file", "this format needs a folder, with one file per track", cure)
     try:
-        files = [Path(name) for name in (MANIFEST, *check_folder(folder)["items"])]
+        files = [Path(name) for name in (MANIFEST, *check_folder(folder, deep=True)["items"])]
     except ArtifactError:
         files = []
     exported = {*files, *(parent for file in files for parent in file.parents)}

@@ -210,4 +210,9 @@ def _travelled(place: _Vector) -> tuple[np.ndarray, np.ndarray]:
 
 def measures_of(tracks: Tracks, options: Mapping[str, Any]) -> Measures:
     """See :meth:`everypoint.Tracks.measure`. The options replace those with which the tracks were calibrated."""
-    return Measures(tracks, checked(MeasureOptions, {**tracks.meta.get("measure", {}), **options}, "measure"))
+    return Measures(tracks, measure_options(tracks, options))
+
+
+def measure_options(tracks: Tracks, options: Mapping[str, Any]) -> MeasureOptions:
+    """The options with which the tracks were calibrated, updated with these."""
+    return checked(MeasureOptions, {**tracks.meta.get("measure", {}), **options}, "measure")

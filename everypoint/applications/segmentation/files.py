@@ -19,7 +19,7 @@ from everypoint.applications.segmentation.matting import cut_out
 from everypoint.applications.segmentation.measures import MEASURES
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import FolderWriter
-from everypoint.base.artifacts.object_files import BOXES, TABLE, is_our_table, remove_cutouts
+from everypoint.base.artifacts.object_files import BOXES, TABLE, remove_cutouts
 from everypoint.base.artifacts.stored_tracks import csv_cell
 from everypoint.data.video.frame_names import FrameNames
 from everypoint.data.video.masks import decoded
@@ -72,16 +72,13 @@ def export_objects(objects: ObjectMasks, path: Path, kind: str | None, frames: I
 def save_objects(
     objects: ObjectMasks, folder: Path, frames: Callable[[], Iterator[np.ndarray]], cutouts: bool, videos: Sequence[str]
 ) -> None:
-    """Write all results, and delete outdated ones. Nothing is written if a user's file would be overwritten."""
+    """Write all results, and delete outdated ones. The caller checks whether the table may be replaced."""
     if unknown := [kind for kind in videos if kind not in VIDEOS]:
         raise InputError(f"{unknown[0]!r} is no format for a video with alpha", cure="choose prores or webm")
     mattes = _matte_folders(objects, folder) if cutouts else {}
     wanted = [folder / "cutout", *mattes.values()] if cutouts or videos else []
     for path in (*wanted, folder / BOXES):
         check_replaceable(path)
-    if (folder / TABLE).exists() and not is_our_table(folder / TABLE):
-        why = "it is not a table of measures as everypoint writes it"
-        raise InputError(f"{folder / TABLE} would be overwritten", why, "move it, or choose another folder")
     save_layers(folder / "masks", objects, frames(), objects.meta, _entry(objects))
     _write_table(objects, folder / TABLE)
     _write_boxes(objects, folder / BOXES)

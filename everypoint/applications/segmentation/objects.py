@@ -15,8 +15,10 @@ from everypoint.applications.segmentation.files import export_objects, save_obje
 from everypoint.applications.segmentation.masks import ObjectMasks
 from everypoint.applications.segmentation.occluded import with_object
 from everypoint.applications.segmentation.views import unpacked
+from everypoint.base.artifacts.object_files import TABLE, is_our_table
 from everypoint.base.artifacts.stored_tracks import Tracks
 from everypoint.base.artifacts.users_files import writing
+from everypoint.errors import InputError
 
 CELL_PX = 4  # of the labels for motion models
 
@@ -68,13 +70,22 @@ class Objects(ObjectMasks):
                 xy[:, own] = with_object(xy[:, own], tracks.visible[:, own], scale * rows[:, :4], rows[:, 4])
         return replace(tracks, xy=xy)
 
-    def save(self, folder: str | os.PathLike[str], *, cutouts: bool = True, videos: Sequence[str] = ()) -> None:
+    def save(
+        self,
+        folder: str | os.PathLike[str],
+        *,
+        cutouts: bool = True,
+        videos: Sequence[str] = (),
+        overwrite: bool = False,
+    ) -> None:
         """Write ``masks/``, ``boxes/`` and ``objects.csv``, and with ``cutouts`` ``matte-NUMBER/`` and ``cutout/``.
 
         ``videos`` adds the cut-out as "prores" or "webm". What an earlier call wrote of other objects is deleted.
+        ``overwrite`` applies to ``objects.csv``, as in :meth:`export`. A folder with a file of yours is always refused.
         """
         videos = [videos] if isinstance(videos, str) else videos
-        save_objects(self, Path(folder).expanduser(), self._each_frame, cutouts, videos)
+        with writing((folder := Path(folder).expanduser()) / TABLE, overwrite=overwrite):
+            save_objects(self, folder, self._each_frame, cutouts, videos)
 
     def export(
         self,
@@ -101,3 +112,11 @@ class Objects(ObjectMasks):
             if progress:
                 progress(t / len(self))
             yield self._frames[t]
+
+
+def save_as_results(objects: Objects, folder: Path, *, cutouts: bool, videos: Sequence[str]) -> None:
+    """Write the files of :meth:`Objects.save` for a stage, which leaves no hidden record among its results."""
+    if (folder / TABLE).exists() and not is_our_table(folder / TABLE):
+        why = "it is not a table of measures as everypoint writes it"
+        raise InputError(f"{folder / TABLE} would be overwritten", why, "move it, or choose another folder")
+    save_objects(objects, folder, objects._each_frame, cutouts, videos)

@@ -35,6 +35,7 @@ def run(
     footage: Footage | None = None,
 ) -> None:
     """Write ``objects.json`` (``output``), and the results beside it."""
+    from everypoint.applications.segmentation.objects import save_as_results
     from everypoint.applications.segmentation.stored import file_of
     from everypoint.data.marks.reading import read_marks
 
@@ -49,7 +50,7 @@ def run(
         marked = marked_objects(marks, entry.drawn_objects, video, entry, some=not shot)
     found = segmented(footage, marked, folder / "stored")
     rows = [{"number": one.number, "name": one.name, "file": file_of(one, video, chosen)} for one in marked]
-    found.save(folder, cutouts=chosen.cutouts, videos=chosen.videos)
+    save_as_results(found, folder, cutouts=chosen.cutouts, videos=chosen.videos)
     atomic.write_json(output, {"objects": rows})
 
 

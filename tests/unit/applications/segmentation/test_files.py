@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from everypoint.applications.segmentation.objects import Objects
+from everypoint.applications.segmentation.objects import Objects, save_as_results
 from everypoint.applications.segmentation.views import logits_of, packed
 from everypoint.errors import InputError
 from tests.unit.applications.segmentation.made import car, meta_of, scene
@@ -65,9 +65,38 @@ def test_saving_removes_deleted_objects_and_nothing_else(tmp_path):
 def test_nothing_is_written_if_a_file_is_in_the_way(name, tmp_path):
     (tmp_path / name).parent.mkdir(exist_ok=True)
     (tmp_path / name).write_bytes(b"object,t,x,y\n")
-    with pytest.raises(InputError, match="choose"):
+    with pytest.raises(InputError, match="choose|already exists"):
         OBJECTS.save(tmp_path)
     assert contents(tmp_path) == {name: b"object,t,x,y\n"}
+
+
+@pytest.mark.slow
+def test_an_edited_table_is_replaced_only_on_request(tmp_path):
+    OBJECTS.save(tmp_path, cutouts=False)
+    (table := tmp_path / "objects.csv").write_text(edited := table.read_text() + "a note\n")
+    with pytest.raises(InputError, match="objects.csv already exists"):
+        OBJECTS.save(tmp_path, cutouts=False)
+    OBJECTS.save(tmp_path, cutouts=False, overwrite=True)
+    assert (tmp_path / "objects.csv.before").read_text() == edited != table.read_text()
+
+
+@pytest.mark.slow
+def test_an_edit_that_keeps_the_size_of_a_file_is_not_lost(tmp_path):
+    OBJECTS.save(tmp_path, cutouts=False)
+    (boxes := tmp_path / "boxes" / "mot.txt").write_bytes(edited := b"2" + boxes.read_bytes()[1:])
+    with pytest.raises(InputError, match="boxes is not empty"):
+        OBJECTS.save(tmp_path, cutouts=False)
+    assert boxes.read_bytes() == edited
+
+
+@pytest.mark.slow
+def test_a_stage_leaves_no_record_and_spares_a_table_of_marks(tmp_path):
+    for _ in range(2):
+        save_as_results(OBJECTS, tmp_path, cutouts=False, videos=())
+    assert not list(tmp_path.rglob("*.everypoint"))
+    (tmp_path / "objects.csv").write_text("object,t,x,y\n")
+    with pytest.raises(InputError, match="would be overwritten"):
+        save_as_results(OBJECTS, tmp_path, cutouts=False, videos=())
 
 
 @pytest.mark.parametrize(("name", "kind"), [("a.mov", None), ("a", "cutout")])
