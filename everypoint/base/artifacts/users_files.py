@@ -50,17 +50,21 @@ def merging(
 
     This is a three-way merge, whose base is what earlier imports wrote. Those rows follow their source, and what a
     person has added, changed or deleted stays, except with ``overwrite``. Rows are compared by their ``repr``.
+
+    An unchanged row that its source no longer has is deleted if the source still has its point, or has the same row
+    under another name. Points that the source lacks altogether stay. A table without rows gets all new ones.
     """
     record, origin = _read_record(table).get("rows", {}) if rows else {}, _relative(source, table)
-    old_names, new_names = {key[0] for key in rows}, {key[0] for key in new}
+    new_names = {key[0] for key in new}
     old_digests, new_digests = ({key: _digest(row) for key, row in of.items()} for of in (rows, new))
-    result, conflicts, renamed = dict(rows), [], set(new_digests.values())
+    result, conflicts, new_contents = dict(rows), [], set(new_digests.values())
     for key in rows.keys() - new.keys():
-        if record.get(repr(key)) == [origin, old_digests[key]] and (key[0] in new_names or old_digests[key] in renamed):
-            del result[key]
+        is_as_imported = record.get(repr(key)) == [origin, old_digests[key]]
+        if is_as_imported and (key[0] in new_names or old_digests[key] in new_contents):
+            del result[key], record[repr(key)]
     for key, digest in new_digests.items():
         imported = record.get(repr(key), ["", ""])[1]
-        is_edited = key[0] in old_names and old_digests.get(key, "") not in (imported, digest)
+        is_edited = old_digests.get(key, "") not in (imported, digest)
         if is_edited and key in rows and digest != imported:
             conflicts.append(f"{key[0]} in frame {key[1]}")
         if overwrite or not is_edited:
@@ -69,6 +73,9 @@ def merging(
     if conflicts and not overwrite:
         message = "%s keeps its own rows for %s; --overwrite takes those of %s"
         logger.warning(message, shown(table.name), shown(some(conflicts, 3)), shown(source.name))
+    if deleted := sorted(new_names - {key[0] for key in result}):
+        message = "%s: %s was deleted here, and is not imported again; --overwrite restores it"
+        logger.warning(message, shown(table.name), shown(some(deleted, 3)))
     if lost := sum(key not in result or _digest(result[key]) != old_digests[key] for key in rows):
         copy = f"; the former table is {shown(keep_copy(table).name)}" if table.is_file() else ""
         logger.warning("%s: %d of its rows are replaced or removed%s", shown(table.name), lost, copy)

@@ -66,6 +66,20 @@ def test_a_moved_project_knows_its_imported_rows(tmp_path, tmp_path_factory, mon
     assert imported(nose(t0=10)) == {"nose": {0: 10}}
 
 
+def test_a_deleted_point_returns_only_on_request(caplog, capsys):
+    imported(text := nose(t0=10, t2=12) + "0,5,5,ear\n")
+    edit()
+    assert imported(text) == {"ear": {0: 5}}
+    assert "nose was deleted here" in caplog.text + capsys.readouterr().err
+    assert imported(text, "--overwrite") == {"ear": {0: 5}, "nose": {0: 10, 2: 12}}
+
+
+def test_a_row_that_returns_to_its_file_returns_to_the_table():
+    first = imported(nose(t0=10, t2=12))
+    imported(nose(t0=10))
+    assert imported(nose(t0=10, t2=12)) == first
+
+
 def test_a_deleted_table_is_written_again():
     first = imported(nose(t0=10, t2=12))
     TABLE.unlink()
