@@ -152,23 +152,27 @@ class Collected:
         return Labels(self._source.name, rows, _roles(ids, bones))
 
     def _chosen(self, values: np.ndarray) -> np.ndarray:
-        """The rows (point, t, x, y, visible) that become labels, of rows with a score. That of a person is infinite.
+        """Choose the labels among rows (point, t, x, y, visible, score), and return them without their score.
 
-        Predictions count if the file has nothing else, or on request. Otherwise only the best one starts a point that
-        nobody has placed.
+        A person's labels have an infinite score, and all count. A prediction needs ``MIN_SCORE``, and a frame in which
+        nobody has labelled its point. If the file has a person's labels and predictions were not requested, only points
+        that nobody has placed get one: their best.
         """
-        placed, rows = values[np.isinf(values[:, 5])], values[np.isfinite(values[:, 5])]
-        count, rows = len(rows), rows[rows[:, 5] >= MIN_SCORE]
-        rows = rows[~np.isin(rows[:, 0] + 1j * rows[:, 1], placed[:, 0] + 1j * placed[:, 1])]
+        manual, predicted = values[np.isinf(values[:, 5])], values[np.isfinite(values[:, 5])]
+        labelled = set(map(tuple, manual[:, :2].tolist()))
+        is_free = np.array([tuple(point_and_t) not in labelled for point_and_t in predicted[:, :2].tolist()], bool)
+        used = predicted[is_free & (predicted[:, 5] >= MIN_SCORE)]
         why = f"those with a score of at least {MIN_SCORE}"
-        if len(placed) and not self._source.predictions:
-            rows = rows[~np.isin(rows[:, 0], placed[placed[:, 4] > 0, 0])]
-            rows = rows[np.argsort(-rows[:, 5], kind="stable")]
-            rows = rows[np.unique(rows[:, 0], return_index=True)[1]]
+        if len(manual) and not self._source.predictions:
+            placed_points = manual[manual[:, 4] > 0, 0]
+            used = used[~np.isin(used[:, 0], placed_points)]
+            best_first = used[np.argsort(-used[:, 5], kind="stable")]
+            used = best_first[np.unique(best_first[:, 0], return_index=True)[1]]
             why = "one for each point that nobody has placed; `everypoint import --predictions` takes more"
-        if count:
-            log.warning("%s: %d of %d predictions are used as labels, %s", self._source.name, len(rows), count, why)
-        return np.concatenate([placed, rows])[:, :5]
+        if len(predicted):
+            message = "%s: %d of %d predictions are used as labels, %s"
+            log.warning(message, self._source.name, len(used), len(predicted), why)
+        return np.concatenate([manual, used])[:, :5]
 
     def _inside(self, xy: np.ndarray, visible: np.ndarray) -> np.ndarray:
         meta, name = self._source.meta, self._source.name

@@ -9,7 +9,7 @@ from enum import IntEnum
 from everypoint.base.artifacts.stored_tracks import DOUBTFUL
 from everypoint.data.points.numbers import MISSING, Numbers
 from everypoint.data.points.table import Table
-from everypoint.errors import shown
+from everypoint.errors import InputError, shown
 
 
 class Status(IntEnum):
@@ -24,12 +24,12 @@ class Status(IntEnum):
 
 FLAGS = dict.fromkeys(("1", "true", "yes", "y", "wahr", "ja", "vrai", "oui"), True)
 FLAGS |= dict.fromkeys(("0", "false", "no", "n", "falsch", "nein", "faux", "non"), False)
-_WORDS = {  # for each status, the words that state it and those that deny it
+_WORDS = {  # for each status, the words that affirm it and those that deny it
     Status.UNLABELLED: ("unsure ignore", "valid"),
     Status.OCCLUDED: ("occluded occlusion hidden", "visible visibility"),
     Status.ABSENT: ("absent outside lost missing", "present found"),
 }
-_MEANINGS = {  # for each word, the status that it is about, and whether it states it
+_MEANINGS = {  # for each word, the status that it is about, and whether it affirms it
     prefix + word: (status, (words is sides[0]) == (not prefix))
     for status, sides in _WORDS.items()
     for words in sides
@@ -37,6 +37,11 @@ _MEANINGS = {  # for each word, the status that it is about, and whether it stat
     for prefix in ("", "not")
 }
 _UNREAD = re.compile("oc+lu|occul|visib|^(occ|vis|score|conf|prob|probability)$")  # these only get a warning
+_SYNONYM = re.compile(  # cells of the column status that seem to mark their row, but not with a documented word
+    "(was|partly|partially|fully)*"
+    "(uncertain|doubtful|ignored?|invalid|hid+en|obscured|covered|absent|missing|lost|outside|offscreen|outof(frame|view)"
+    "|(not|non|un)(sure|certain|confident|valid|vis|seen|present|found|detected|inframe|inview))"
+)
 
 log = logging.getLogger(__name__)
 
@@ -71,21 +76,31 @@ class Visibility:
                 log.warning("%s: the column %r is ignored; to mark rows, call it occluded or confidence", *column)
 
     def _status(self, column: int, text: str, line: int) -> Status:
-        name = self._names[column]
-        if name == "status" or (name in _MEANINGS and _bare(text) in _MEANINGS):
-            status, states = _MEANINGS.get(_bare(text), (Status.VISIBLE, False))
-            return status if states else Status.VISIBLE
+        """The status that one cell gives its row: by a word such as ``hidden``, by a flag, or by a confidence.
+
+        The column ``status`` may also have the user's own words, such as ``grooming``, which mark nothing.
+        """
+        name, word = self._names[column], _bare(text)
+        if word in _MEANINGS and (name == "status" or name in _MEANINGS):
+            status, affirms = _MEANINGS[word]
+            return status if affirms else Status.VISIBLE
+        if name == "status":
+            if _UNREAD.search(word) or _SYNONYM.fullmatch(word):
+                raise self._unclear(column, text, line, "visible, occluded, absent or unsure")
+            return Status.VISIBLE
         value = Numbers().read(text.removesuffix("%"), line) / (100 if text.endswith("%") else 1)
         if name in _MEANINGS:
-            status, states = _MEANINGS[name]
-            value = FLAGS.get(text, 1 if states and text == "x" else value)
+            status, affirms = _MEANINGS[name]
+            value = FLAGS.get(text, 1 if affirms and text == "x" else value)
             if value in (0, 1) or (self._detector and 0 < value < 1):
-                return status if (value >= 0.5) == states else Status.VISIBLE
+                return status if (value >= 0.5) == affirms else Status.VISIBLE
         elif 0 <= value <= 1:
             return Status.UNLABELLED if value < DOUBTFUL else Status.VISIBLE
-        right = "1 or 0" if name in _MEANINGS else "from 0 to 1"
+        raise self._unclear(column, text, line, "1 or 0" if name in _MEANINGS else "from 0 to 1")
+
+    def _unclear(self, column: int, text: str, line: int, right: str) -> InputError:
         why = f"{shown(self._table.header[column].strip())[:40]} is {shown(text)[:40]!r}, but it must be {right}"
-        raise self._table.wrong(line, why, "rename the column if it does not tell whether the point is visible")
+        return self._table.wrong(line, why, "rename the column if it does not tell whether the point is visible")
 
 
 def _bare(name: str) -> str:

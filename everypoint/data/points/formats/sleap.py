@@ -102,38 +102,59 @@ def _own(source: Source, paths: Sequence[str]) -> str:
     return own_video(source, paths, renamed=named)
 
 
-def _frames_in(project: Any, source: Source) -> list[tuple[int, Any]]:
-    """The frames of our video with a person's labels, or all if predictions may count, each with its number."""
-    files = photos_in(entry.path, entry.clock).files if (entry := source.entry) and entry.kind == "images" else []
-    places, images, paths = {file.stem: t for t, file in enumerate(files)}, dict[int, list[str]](), {}
-    for video in project.videos:
-        name = (video.original_video or video).filename
-        if isinstance(name, list) or (files and is_image_name(PureWindowsPath(name).name)):
-            images[id(video)] = name if isinstance(name, list) else [name]
-        folders = [PureWindowsPath(image).parent for image in images.get(id(video), ())]
-        paths[id(video)] = [path.as_posix() for path in folders or [_file_of(video)]]
-    own = _own(source, [path for of in paths.values() for path in of])
-    videos = [video for video in project.videos if own in paths[id(video)]]
-    if sum(id(video) not in images for video in videos) > 1:
-        raise InputError(f"{source.name} cannot be used", f"several of its videos are called {shown(own)}")
-    if (shape := videos[0].backend_metadata.get("shape")) and tuple(shape[1:3]) != source.meta.original_size:
-        why = f"its video has {shape[2]}x{shape[1]} pixels"
-        raise InputError(f"{source.name} does not fit {source.meta.name}", why)
+class OwnVideo:
+    """Finds our video in a project, and numbers its frames. A project may have it as several lists of images.
 
-    def numbered(frames: Sequence[Any]) -> Iterator[tuple[int, Any]]:
+    Raises :class:`InputError` if no video or several fit, or if the size differs.
+    """
+
+    def __init__(self, project: Any, source: Source) -> None:
+        files = photos_in(entry.path, entry.clock).files if (entry := source.entry) and entry.kind == "images" else []
+        self._source, self._frame_of_image = source, {file.stem: t for t, file in enumerate(files)}
+        self._images: dict[int, list[str]] = {}  # by the id of each video that consists of images
+        self._paths: dict[int, list[str]] = {}  # by the id of each video: its file, or the folder of each image
+        for video in project.videos:
+            name = (video.original_video or video).filename
+            if isinstance(name, list) or (files and is_image_name(PureWindowsPath(name).name)):
+                self._images[id(video)] = name if isinstance(name, list) else [name]
+            folders = [PureWindowsPath(image).parent for image in self._images.get(id(video), ())]
+            self._paths[id(video)] = [path.as_posix() for path in folders or [_file_of(video)]]
+        self._path = _own(source, [path for paths in self._paths.values() for path in paths])
+        self._check([video for video in project.videos if self._path in self._paths[id(video)]])
+
+    def _check(self, videos: Sequence[Any]) -> None:
+        source = self._source
+        if sum(id(video) not in self._images for video in videos) > 1:
+            raise InputError(f"{source.name} cannot be used", f"several of its videos are called {shown(self._path)}")
+        if (shape := videos[0].backend_metadata.get("shape")) and tuple(shape[1:3]) != source.meta.original_size:
+            why = f"its video has {shape[2]}x{shape[1]} pixels"
+            raise InputError(f"{source.name} does not fit {source.meta.name}", why)
+
+    def numbered(self, frames: Sequence[Any]) -> Iterator[tuple[int, Any]]:
+        """Those of a project's frames that belong to our video, each with its number there."""
+        source = self._source
         for frame in frames:
             t, key = int(frame.frame_idx), id(frame.video)
-            if paths[key][t if key in images else 0] == own:
-                image = PureWindowsPath(images[key][t]) if key in images and source.entry else None
-                if image and image.stem not in places:
+            if self._paths[key][t if key in self._images else 0] == self._path:
+                image = PureWindowsPath(self._images[key][t]) if key in self._images and source.entry else None
+                if image and image.stem not in self._frame_of_image:
                     why = f"it has labels of the image {shown(image.name)}, which is not a frame of this video"
                     raise InputError(f"{source.name} does not fit {source.meta.name}", why)
-                yield places[image.stem] if image else t, frame
+                yield self._frame_of_image[image.stem] if image else t, frame
 
-    placed = [(t, frame) for t, frame in numbered(project.user_labeled_frames) if frame.user_instances]
-    tracks = {one.track for _, frame in placed for one in frame.user_instances}
-    needs_predictions = source.predictions or not placed or (None not in tracks and len(project.tracks) > len(tracks))
-    return list(numbered(project.labeled_frames)) if needs_predictions else placed  # predictions can be millions
+
+def _frames_in(project: Any, source: Source) -> list[tuple[int, Any]]:
+    """The numbered frames of our video. Those with only predictions can be millions, so they are read only if needed.
+
+    They are needed on request, if nobody has labelled the video, or to start an animal that nobody has labelled.
+    """
+    video = OwnVideo(project, source)
+    manual = [(t, frame) for t, frame in video.numbered(project.user_labeled_frames) if frame.user_instances]
+    labelled_tracks = {one.track for _, frame in manual for one in frame.user_instances}
+    has_unlabelled_animal = None not in labelled_tracks and len(project.tracks) > len(labelled_tracks)
+    if source.predictions or not manual or has_unlabelled_animal:
+        return list(video.numbered(project.labeled_frames))
+    return manual
 
 
 def read_h5(source: Source) -> Labels | None:

@@ -139,7 +139,7 @@ def test_other_ways_to_mark_a_row(columns, cells, expected):
     [
         *[("score", "0", True), ("Score", "85", True), ("occluded_by", "hand", True), ("ocluded", "1", True)],
         *[("note", "hidden", False), ("quality", "unsure", False), ("covered", "1", False), ("lost2", "1", False)],
-        *[("status", "grooming", False), ("food_found", "0", False)],
+        *[("status", "grooming", False), ("status", "recovered", False), ("food_found", "0", False)],
     ],
 )
 def test_a_users_own_column_changes_no_label(column, cell, is_named, caplog):
@@ -158,6 +158,10 @@ def test_a_column_that_removes_a_label_is_named(column, caplog):
     [
         ("t,x,y,occluded\n0,10,20,0.4\n", "line 2 .*occluded is '0.4', but it must be 1 or 0"),
         ("t,x,y,visible\n0,10,20,x\n", "visible is 'x'"),
+        *[
+            (f"t,x,y,status\n0,10,20,{word}\n", f"status is '{word}', but it must be visible, occluded")
+            for word in ("invisible", "covered", "obscured", "ocluded", "partly hidden", "out of view", "not seen")
+        ],
         ("t,x,y,confidence\n0,10,20,85\n", "confidence is '85', but it must be from 0 to 1"),
         ("t,x,y,id,confidence\n0,10,20,a,0.3\n", "'a' in no frame.*confidence below 0.7"),
     ],
