@@ -14,6 +14,7 @@ from pathlib import Path
 import numpy as np
 
 from everypoint.data.marks.formats.numeric import rows_in
+from everypoint.data.marks.mark import are_dense
 from everypoint.data.marks.source import MAX_NORMALISED, Detection, MarkSource, boxed, name_in, outlined
 from everypoint.data.points.table import Sheet
 from everypoint.data.video.paths import bytes_of, shown
@@ -50,6 +51,10 @@ def read(source: MarkSource, files: Sequence[Path]) -> list[Detection]:
         log.warning("%s: its boxes are read, without their keypoints", source.name)
     lasts = {row[-1] for _, row in rows if len(row) > 5}
     tracked = lasts == {1} or max(lasts, default=0) >= 2  # else a 1 is a position or a confidence
+    may_be_corners = lasts == {1} and not posed and all(len(row) > 7 and len(row) % 2 for _, row in rows)
+    if may_be_corners and not are_dense([t for t, _ in rows]):  # a tracker writes every frame
+        why = "the last two numbers of its rows may be a corner on the lower edge, or a confidence and the id 1"
+        raise InputError(f"{source.name} is ambiguous", why, "write an id after each polygon, and no confidence")
     found = []
     for t, (number, *values) in rows:
         least = (HUMAN_POSE if 0 <= len(values) - HUMAN_POSE <= 2 else len(values)) if posed else 4
@@ -66,7 +71,7 @@ def read(source: MarkSource, files: Sequence[Path]) -> list[Detection]:
 def _are_poses(rows: Sequence[list[float]]) -> bool:
     """Whether keypoints follow each box: a person's 17 in predictions, or any number with visibilities in labels."""
     labelled = all(len(row) > 7 and len(row) % 3 == 2 and set(row[7::3]) <= {0, 1, 2} for row in rows)
-    labelled = labelled and any(len(row) > 11 for row in rows)  # shorter rows may be polygons with an id
+    labelled = labelled and any(len(row) > 11 or row[7] == 2 for row in rows)  # else polygons with an id
     return labelled or (bool(rows) and all(0 < len(row) - HUMAN_POSE <= 3 for row in rows))
 
 

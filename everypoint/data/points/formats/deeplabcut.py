@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import functools
+import itertools
 import logging
 import re
 from collections.abc import Callable, Iterator
@@ -17,7 +18,7 @@ from everypoint.config.reading.yaml_file import read_yaml
 from everypoint.data.points.images import LabelledImage, check_images
 from everypoint.data.points.labels import Cells, Collected, Labels, Source
 from everypoint.data.points.query_rows import text_in
-from everypoint.data.points.table import Table, plain
+from everypoint.data.points.table import NAMES, TITLE_LINES, Table, plain
 from everypoint.data.points.visibility import Status
 from everypoint.data.video.decoding.image_header import image_size
 from everypoint.data.video.decoding.images import decode_image
@@ -30,6 +31,7 @@ NETWORKS = ("dlc", "deepcut")  # how the names of scorers that are no people sta
 SETTINGS = ("skeleton", "video_sets", "cropping", "x1", "x2", "y1", "y2")  # what we read of a project's config.yaml
 ALONE = "single"  # the individual that has the unique body parts
 VISIBLE = {0: Status.UNLABELLED, 1: Status.OCCLUDED, 2: Status.VISIBLE}  # Lightning Pose's third column, as in COCO
+_LEVEL = re.compile(r"\b(?:scorer|bodyparts|coords)\b", re.IGNORECASE)
 
 log = logging.getLogger(__name__)
 
@@ -40,11 +42,8 @@ def read(source: Source) -> Labels | None:
     """Read a table, the CSV twin of an ``.h5``, or the video's table in the folder of a project."""
     source = dataclasses.replace(source, path=path) if (path := _table_file(source)) != source.path else source
     table = next((of for of in source.sheet.tables({}) if of.header and plain(of.header[0]) == "scorer"), None)
-    if table is None:
-        return None
-    rows = table.rows()
-    columns = _columns(rows)
-    if not columns:
+    if table is None or not (columns := _columns(rows := table.rows())):
+        _refuse_changed_header(source)
         return None
     if any("z" in of for of in columns.values()):
         why = "its positions are 3-D, in the unit of the cameras' calibration"
@@ -97,6 +96,16 @@ def _table_file(source: Source) -> Path:
         cure = "save it as CSV (deeplabcut.analyze_videos_converth5_to_csv)"
         raise InputError(f"{source.name} is not read", "DeepLabCut's HDF5 files can run code when opened", cure)
     return path.with_suffix(".csv")
+
+
+def _refuse_changed_header(source: Source) -> None:
+    """Raise :class:`InputError` for an unreadable table in which several lines name a level of DeepLabCut's header."""
+    lines = itertools.islice(source.sheet.lines(), TITLE_LINES)
+    levels = {match[0].lower() for line in lines if (match := _LEVEL.search(line))}
+    if len(levels) > 1 and not source.sheet.find(NAMES):
+        why = "it seems to be a table of DeepLabCut whose columns were reordered, or whose header was changed"
+        cure = "start the header's lines with scorer, bodyparts and coords, and give each body part an x and a y"
+        raise InputError(f"{source.name} cannot be read", why, cure)
 
 
 def _columns(rows: Iterator[tuple[int, list[str]]]) -> Columns:

@@ -10,6 +10,7 @@ from everypoint.data.points.labels import Cells, Collected, Labels, Source
 from everypoint.data.points.ownership import own_rows
 from everypoint.data.points.query_rows import units_of
 from everypoint.data.points.table import NAMES as OURS
+from everypoint.data.points.table import plain
 from everypoint.data.points.units import FROM_1, pixel_in
 from everypoint.data.video.paths import shown
 from everypoint.data.video.units import seconds
@@ -33,17 +34,18 @@ def read(source: Source) -> Labels | None:
             point = found.point(f"cluster-{own['cluster']}" if "cluster" in own else "", name)
             t = cells.number(own["t"], line) if time else cells.frame(own["t"], line)
             rows.append((point, t, cells.number(own["x"], line), cells.number(own["y"], line), status))
-    for (point, _, x, y, status), t in zip(
-        rows, _frames(source, np.array([row[1] for row in rows]), time), strict=True
-    ):
+    is_mtrackj = plain(table.header[table.columns["track"]]) == "tid"
+    frames = _frames(source, np.array([row[1] for row in rows]), time, is_mtrackj=is_mtrackj)
+    for (point, _, x, y, status), t in zip(rows, frames, strict=True):
         found.add(point, round(t), x, y, status)
     return found.labels(pixel=pixel_in((across, down), source.name, source.meta, source.entry))
 
 
-def _frames(source: Source, times: np.ndarray, unit: str) -> np.ndarray:
+def _frames(source: Source, times: np.ndarray, unit: str, *, is_mtrackj: bool) -> np.ndarray:
     """Convert a column of times to frame numbers. MTrackJ writes times: calibrated ones, or 1 s per frame."""
     rate = source.meta.fps * (seconds(unit) or np.nan)
-    for factor in (1,) if unit in ("", FROM_1) else (rate,) if source.meta.playback_fps else (1, rate):
+    guesses = (1, rate) if is_mtrackj else ()
+    for factor in (1,) if unit in ("", FROM_1) else (rate,) if source.meta.playback_fps else guesses:
         frames = times * factor - (unit == FROM_1)
         if ((np.abs(frames - frames.round()) < ROUNDED * factor) & (frames >= 0) & (frames < 1e9)).all():
             if unit not in ("", FROM_1):

@@ -58,10 +58,14 @@ def test_mot_counts_frames_and_pixels_from_1(text, name, read):
 
 @pytest.mark.slow_repeats
 @pytest.mark.parametrize(("rest", "name"), [("", "class0"), (" 0.9", "class0"), (" 7", "7"), (" 0.9 1", "1")])
-def test_yolo_rows_may_end_with_a_confidence_and_an_id(rest, name, read):
+def test_yolo_rows_may_end_with_a_confidence_and_an_id(rest, name, read, tmp_path):
     assert read(f"0 0.2 0.25 0.2 0.3{rest}\n", "labels/clip_3.txt") == [box(name)]
     assert read(f"0 0.2 0.25 0.2 0.3{' 0.2 0.2 0.9' * 17}{rest}\n", "labels/clip_3.txt") == [box(name)]
-    (mark,) = read("0 " + " ".join(map(str, (OUTLINE / (200, 100)).ravel())) + rest, "clip.objects.txt")
+    row = "0 " + " ".join(map(str, (OUTLINE / (200, 100)).ravel())) + rest
+    (tmp_path / "polygons").mkdir()
+    for number in range(2, 9):  # a tracker writes every frame
+        (tmp_path / "polygons" / f"clip_{number}.txt").write_text(row)
+    mark, *_ = read(row, "polygons/clip_1.txt")
     assert mark[:2] == (name, 0)
     assert has_the_mask(mark)
 

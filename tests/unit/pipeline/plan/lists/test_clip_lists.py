@@ -170,6 +170,34 @@ def test_a_range_that_is_not_read_is_refused(header):
     assert not listings(text, unit="ignore")[0].is_range
 
 
+@pytest.mark.parametrize(
+    ("header", "cells", "expected"),
+    [
+        ("start,end,fps", "10,30,29.97", (10, 30, None, None)),
+        ("start_frame,end_frame,duration", "10,30,0.8", (10, 30, None, None)),
+        ("start_s,end_s,fps", "10.0,30.0,25", (None, None, 10, 30)),
+        ("start,end,fps", "10.0,30.5,25", (None, None, 10, 30.5)),
+    ],
+)
+def test_other_fractions_and_gaps_do_not_change_the_unit(header, cells, expected):
+    assert listings(f"path,{header}\ndata/a.mp4,{cells}\ndata/c.mp4,,,\n")[0][:4] == expected
+
+
+def test_a_folder_in_the_first_line_is_no_title(caplog):
+    assert [clip[1] for clip in listed("data/día 2\ndata/a.mp4\n")] == ["data/día 2/b.mp4", "data/a.mp4"]
+    assert "title" not in caplog.text
+
+
+def test_a_missing_video_in_the_first_line_is_no_title():
+    with pytest.raises(EverypointError, match="typo.mp4 .*does not exist"):
+        listed("data/typo.mp4\ndata/a.mp4\n")
+
+
+@pytest.mark.parametrize(("path", "count"), [("data/a.mp4", 1), ("data", 3)])
+def test_names_of_episodes_and_cameras_are_labels_outside_a_container(path, count):
+    assert listings(f"path,demo,cam\n{path},3,left\n") == [Listing(columns={"demo": 3, "cam": "left"})] * count
+
+
 def test_a_cell_with_ranges_is_refused():
     with pytest.raises(EverypointError, match="clips is not read as a range.*one row per range"):
         listings('path,clips\ndata/a.mp4,"[[0.5, 1.5], [2, 3]]"\n')
