@@ -63,7 +63,7 @@ def test_every_job_has_its_log_and_benchmark(workflow):
     logs = {path.name for path in (workflow.results / "scene" / "logs").glob("*.log")}
     rules = {name.split(".")[0] for name in logs}
     assert rules == {"frames", "queries", "tracks", "overlay", "evaluate", "publish"}
-    for name in logs:
+    for name in logs - {"publish.chain.log"}:  # making links is not timed
         record = json.loads((workflow.results / "scene" / "logs" / name.replace(".log", ".jsonl")).read_text())
         assert record["s"] >= 0
 

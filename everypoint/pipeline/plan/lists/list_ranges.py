@@ -65,8 +65,11 @@ def range_columns(table: ListTable, options: ListOptions, taken: Collection[str]
         unit = _inferred_unit(table, bare)
         columns = [column._replace(unit=unit) if column in bare else column for column in found]
     columns = _one_per_end(columns)
+    others = [name for name in free if name not in (column.name for column in found)]
     if not (options.start or options.end) and len({column.role for column in columns}) < 2:
-        _refuse_unread(table, [name for name in free if name not in (column.name for column in found)], len(columns))
+        _refuse_unread(table, others, len(columns))
+    reason = f"{table.name}: these columns are not read as ranges; write one row per range, with its start and end"
+    report(Notice(reason, name) for name in others if _has_pairs(table, name))
     return sorted(columns, key=lambda column: column.unit != FRAMES)
 
 
@@ -109,20 +112,24 @@ def _recognised(name: str) -> RangeColumn | None:
 
 def _refuse_unread(table: ListTable, others: Sequence[str], ends_read: int) -> None:
     """Raise :class:`InputError` if a list from which no whole range is read seems to have one in ``others``."""
-    cells = {
-        name: list(itertools.islice(filter(None, (of.text(name) for of in table.records)), SAMPLED_CELLS))
-        for name in others
-    }
-    pairs = [
-        name for name in others if not _OTHER_PAIRS.search(name) and any(_PAIR.match(of[:200]) for of in cells[name])
-    ]
+    pairs = [name for name in others if _has_pairs(table, name)]
     named = (name for name in others if any(map(_RANGE_WORDS.fullmatch, _words(name)[-2:])))
-    ends = [name for name in named if cells[name] and all(map(TIME.fullmatch, cells[name]))]
+    ends = [name for name in named if (cells := _first_cells(table, name)) and all(map(TIME.fullmatch, cells))]
     if pairs or (ends and len(ends) + ends_read > 1):
         cure = "write one row per range" if pairs else "name its columns with lists.start and lists.end"
         what = f"{table.name}: the column {shown(some(pairs or ends, 4))} is not read as a range"
         raise InputError(what, cure=f"{cure}, or set lists.unit to ignore to track whole videos")
     report(Notice(f"{table.name}: these columns are not read as a range; lists.start names one", name) for name in ends)
+
+
+def _first_cells(table: ListTable, column: str) -> list[str]:
+    """The first cells of a column that are not empty."""
+    return list(itertools.islice(filter(None, (record.text(column) for record in table.records)), SAMPLED_CELLS))
+
+
+def _has_pairs(table: ListTable, column: str) -> bool:
+    """Whether cells look like whole ranges: video2dataset's ``[[0.5, 1.5], [2, 3]]``, or ``0:05-0:10``."""
+    return not _OTHER_PAIRS.search(column) and any(_PAIR.match(cell[:200]) for cell in _first_cells(table, column))
 
 
 def _one_per_end(columns: Sequence[RangeColumn]) -> list[RangeColumn]:

@@ -49,7 +49,9 @@ def _replace(stage: Stage, key: Key, folder: Path, target: Path, store: Store) -
         subfolders = {name.partition("/")[0] for name in key.files if "/" in name}
         for name in {*(former.files if former else ()), *files_in(target, [*stage.stored, *subfolders])}:
             if name not in key.files:
-                (target / name).unlink(missing_ok=True)
+                (path := target / name).unlink(missing_ok=True)
+                with contextlib.suppress(OSError):  # it stops at the target, which has the key's file
+                    os.removedirs(path.parent)
     for name in names:
         with atomic.atomic_path(target / name) as temporary:
             link_or_copy(folder / name, temporary)
