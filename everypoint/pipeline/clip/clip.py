@@ -113,7 +113,6 @@ class Clip:
         reuse: bool = True,
         entry: Entry | None = None,
         footage: Footage | None = None,
-        threads: int | None = None,
         unfinished: Path | None = None,
     ) -> None:
         """Prefer :meth:`of`, whose ``footage`` stands for the frames, their source, the device and the seed.
@@ -131,7 +130,6 @@ class Clip:
             reuse: whether to keep what was computed of a long video for further calls.
             entry: the file or folder that has the frames' names and the sound, if ``source`` is not to be read again.
             footage: the opened video.
-            threads: of the flows. None: one per processor.
             unfinished: a folder that keeps the tracks of a long video, so that another process can continue.
         """
         if footage is None:

@@ -59,7 +59,7 @@ def run(
     if not chosen:
         raise InputError(f"{footage.meta.name} has none of dense.frames", f"{count} frames are used", "choose others")
     stored: dict[str, Any] = {"model": model_file(model, imported), "flow": flow, "features": features}
-    clip, folder = Clip.of(footage, preset, options, **stored, threads=threads), FolderWriter(output, digest)
+    clip, folder = Clip.of(footage, preset, options, **stored), FolderWriter(output, digest)
     for frame in chosen:
         if not folder.has(name := f"frame-{frame}.npz"):
             folder.add(name, clip.dense(frame).save)
