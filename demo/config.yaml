@@ -7,7 +7,7 @@ per_video:
     frames: {start: 76, max_frames: 40}
     queries: {grid: 56}
 overrides: # about a third of the presets' steps
-  omnimotion-fast: {optimize: {steps: 400}}
+  omnimotion-fast: {optimize: {steps: 160}}
   cadex-fast: {optimize: {steps: 200}}
 report:
   title: everypoint demo

@@ -45,7 +45,7 @@ def test_the_demo_names_its_first_tracks_before_the_workflow(run_demo):
     config, printed = run_demo()
     assert str(Path("demo/first-tracks.mp4").absolute()) in printed
     assert {"omnimotion-fast", "cadex-fast"} < set(config.methods)
-    assert config.per_video["occluder"].methods is None  # so that the models are scored too
+    assert "occluder" not in config.per_video  # so that the models are scored too
     assert not config.geometry.enabled
     assert files_beside_the_clip() == {"bikes.mask.png"}
     assert Path("demo/videos/occluder.annotations.npz").exists()
