@@ -23,7 +23,7 @@ def wait(frames, queries):
     try:
         time.sleep(300)
     except SystemExit as end:
-        print("stopped with", end.code, file=sys.stderr)
+        sys.stderr.write(f"stopped with {end.code}\\n")  # at once, since the driver writes there too
         raise
 """
 FORKING_SCRIPT = """
