@@ -45,7 +45,7 @@ def run(command, folder, clone):
 def test_two_commands_lead_to_the_demos_report(clone):
     installed = 'make() { command make "$@" BIN="$PROGRAMS" --assume-old=.venv/stamp; }\n'
     printed = run(["bash", "-ec", installed + DEMO.replace("URL", '"$URL"')], clone.parent, clone)
-    assert "report.html" in printed.strip().splitlines()[-1]
+    assert re.search(r"^ +report +\S*demo.results.report.html$", printed, re.MULTILINE), printed
     page = (clone / "demo/results/report.html").read_text("utf-8")
     assert all(name in page for name in ("bikes", "quick", "omnimotion-fast", "cadex-fast"))
 
