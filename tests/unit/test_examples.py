@@ -101,4 +101,4 @@ def test_the_cells_of_the_notebook_run(tmp_path, monkeypatch):
     assert names["objects"][20][100, 100] == 1
     assert names["painted"][0][100, 580, 3] == 255
     assert names["points"].depth.shape == names["points"].visible.shape
-    assert {path.name for path in tmp_path.iterdir()} == {"bikes.mp4", "overlay.mp4", "tracks.npz", "tracks.csv"}
+    assert {path.name for path in tmp_path.glob("[!.]*")} == {"bikes.mp4", "overlay.mp4", "tracks.npz", "tracks.csv"}
