@@ -15,7 +15,7 @@ import shlex
 import subprocess
 import sys
 import sysconfig
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -49,8 +49,14 @@ def start_commands(workflow: Any) -> None:
     """Call this after the last rule. Our jobs then also get SLURM's signals, and explain a start that fails."""
     prepare_process()
     for rule in workflow.modifier.rules:
-        if our_name(rule.name) and rule.shellcmd and not isinstance(rule.run_func, functools.partial):
-            rule.run_func = functools.partial(_start, rule, list(inspect.signature(rule.run_func).parameters))
+        if our_name(rule.name) and rule.shellcmd and rule.run_func.__module__ != __name__:
+            rule.run_func = _starter(rule)
+
+
+def _starter(rule: Any) -> Callable[..., None]:
+    """What replaces a rule's ``run_func``. It is a plain function, because ``snakemake --lint`` reads its code."""
+    names = list(inspect.signature(rule.run_func).parameters)
+    return lambda *values: _start(rule, names, *values)
 
 
 @functools.cache
