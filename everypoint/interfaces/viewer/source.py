@@ -56,11 +56,12 @@ class SourceWatch:
     def check(self, meta: VideoMeta) -> None:
         """Raise :class:`InputError` if the source no longer has the frames that are shown."""
         entry = self._video.entry
-        if entry is None or _stamp(entry) == self._stamp:
+        if entry is None or (stamp := _stamp(entry)) == self._stamp:
             return
         if has_changed(entry, meta) if self._video.results else not has_only_grown(entry.files, self._snapshot):
             what = f"{shown(entry.path)} has changed since it was opened"
             raise InputError(what, cure="run everypoint view again")
+        self._stamp = stamp  # so that a file that was only touched is read once
 
 
 def notice_of(video: Video, meta: VideoMeta) -> str:

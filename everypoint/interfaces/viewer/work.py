@@ -46,7 +46,10 @@ class Work:
 
 
 def _recovery(video: Video, meta: VideoMeta, kept: Kept, images: Images) -> Recovery:
-    """The store of unsaved work for these frames. Its key is the same for a video and for its results."""
+    """The store of unsaved work for these frames. Its key is the video's path, or that of results without a video.
+
+    ``origin`` finds work in other ranges of the video, and ``content`` recognises the video after it has been moved.
+    """
     source = (video.own_entry.path if video.own_entry else video.results or Path()).resolve()
     frames = meta.start, meta.stride, meta.frames
     folder = cache_entry("unsaved") / digest_of([source, *frames, *meta.original_size])

@@ -55,7 +55,11 @@ class Locations:
         return (os.path.relpath(path, self._origin) if shared else path).replace(os.sep, "/")
 
     def find(self, stored: str) -> Location:
-        """Where a stored path leads now. What has come along with the results goes before what has stayed behind."""
+        """Where a stored path leads now. A file that came along with the results is preferred to one that stayed.
+
+        If the results are a copy outside the original project, a file that stayed is given only as ``original``.
+        The project is the deepest folder that contained both the file and the results.
+        """
         former = os.path.normpath(os.path.join(self._origin, stored))
         if self._origin == self.results or not (project := _shared_folder(former, self._origin)):
             return Location(former)
@@ -85,6 +89,8 @@ def _origins(record: Path, source: Path) -> Iterator[str]:
     """The places at which the results may have been when they recorded the absolute path of a source.
 
     Each folder above the results may be the project now, and each folder above the source may have been it then.
+    If the project now has a file at the source's place, a guess counts if the source is gone, has the same content,
+    or the guessed place has a record. Without such a file, it counts only if the record there equals this one.
     """
     results = record.parent
     for project in (results, *results.parents[:MAX_DEPTH]):

@@ -32,15 +32,18 @@ export const withOcclusion = (labels, [first, last]) => {
   return withRange(hidden, [first, last]);
 };
 
-// Before all visible labels, an open end means all earlier frames. Store that range, or an earlier label would turn it around.
+// An occlusion without x and until that precedes all visible labels covers every earlier frame. Replace such labels
+// with one explicit range from frame 0, because a new visible label before them would make them run forwards.
 const withClosedEnds = (labels) => {
   const start = Math.min(...labels.filter(({ visible }) => visible).map(({ t }) => t));
   const open = labels.filter(({ t, x, until }) => t < start && x === null && until === undefined);
   return open.length ? withRange(labels.filter((label) => !open.includes(label)), [0, Math.max(...open.map(({ t }) => t))]) : labels;
 };
 
-// What remains of an occlusion that covers the frame t of a new visible label. One that has led to the next visible label now
-// leads to this one. Any other keeps its frames.
+// The range that remains of an occlusion when its frame t gets a visible label; it may be empty. If t is its first or
+// last frame, it normally loses only that frame. If it reaches away from the query to the next visible label or the
+// video's end, it keeps only the side of t towards the query. Otherwise it stays whole, and the label overrides it at t.
+// An occlusion before the query also reaches that far if each frame of the gap before it has a label of its own.
 const remainder = (labels, occlusion, t, count) => {
   const [first, last] = rangeOf(occlusion);
   const [from, to] = reachOf(labels, t, count);
