@@ -24,12 +24,13 @@ def parse_config(value: Mapping[str, Any], source: str = "the configuration") ->
     methods = [run.method for run in variants.runs_of(config, source).values()]
     if config.table.baseline not in (None, *methods):
         raise ConfigError(f"{source}: table.baseline is {config.table.baseline!r}", cure="add it to methods too")
-    for method in config.table.display_names:
-        if method not in (named := [*presets.preset_names(), *config.variants]):
+    defined = [*presets.preset_names(), *config.variants]
+    for name in config.table.display_names:
+        if name not in defined:
             raise ConfigError(
-                f"{source}: table.display_names has the unknown method {method!r}, {nearest(method, named)}"
+                f"{source}: table.display_names has the unknown method {name!r}, {nearest(name, defined)}"
             )
-    known = ["all", *presets.preset_names(), *config.variants]
+    known = ["all", *defined]
     for name in config.overrides:
         if name not in known:
             raise ConfigError(f"{source}: overrides has the unknown preset {name!r}, {nearest(name, known)}")

@@ -47,11 +47,11 @@ def bridged(frames: Any, interruptions: Sequence[Sequence[int]]) -> Any:
 
     Flows and templates would drift in a blank frame, and many points would not be found again.
     """
+    if not interruptions:
+        return frames
     numbers = np.arange(len(frames))
     for first, end in interruptions:
         numbers[first:end] = first - 1
-    if not interruptions:
-        return frames
     return frames[numbers] if isinstance(frames, np.ndarray) else picked(frames, numbers.tolist())
 
 

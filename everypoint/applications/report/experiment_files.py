@@ -13,7 +13,6 @@ from everypoint.applications.report.table import metrics_csv
 from everypoint.base.artifacts import atomic
 
 FOLDER = "report/experiments"
-MAX_NAME_LENGTH = 40  # of the methods' names in that of a folder
 TABLES = *(Path(name).name for name in FILES), "metrics.csv"
 
 

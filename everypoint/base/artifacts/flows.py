@@ -16,7 +16,7 @@ import numpy as np
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import FolderWriter, check_folder, damaged, sha256_of
-from everypoint.base.host.threads import in_threads
+from everypoint.base.host.threads import for_each
 from everypoint.base.numerics import bilinear
 from everypoint.config.flow import BLOCK_MB
 from everypoint.errors import ArtifactError
@@ -171,7 +171,7 @@ class FlowStore:
 
     def check_all(self, threads: int) -> None:
         """Compare all files with their hashes now, side by side."""
-        list(in_threads(self._check, list(self._unchecked), threads))
+        for_each(self._check, list(self._unchecked), threads)
 
     def _check(self, path: Path) -> None:
         """Compare a file with the hash in its manifest, the first time it is read."""

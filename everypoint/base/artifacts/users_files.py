@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.folder import sha256_of
 from everypoint.errors import ArtifactError, InputError, shown, some
 
 Key = tuple[str, int, str]  # of a row: the name of its point or object, its frame, and its kind
@@ -113,8 +114,7 @@ def _read_record(path: Path) -> dict[str, Any]:
 
 def _sha256(path: Path) -> str:
     try:
-        with path.open("rb") as file:
-            return hashlib.file_digest(file, "sha256").hexdigest()
+        return sha256_of(path)
     except OSError as error:
         raise atomic.disk_error(path, error) from error
 

@@ -82,9 +82,9 @@ def in_threads(
             yield call.next_result()
 
 
-def for_each(work: Callable[[Item], object], items: Iterable[Item]) -> None:
+def for_each(work: Callable[[Item], object], items: Iterable[Item], threads: int | None = None) -> None:
     """:func:`in_threads` for work that writes its own results."""
-    deque(in_threads(work, items), maxlen=0)
+    deque(in_threads(work, items, threads), maxlen=0)
 
 
 def together(own: Callable[[], Result], other: Callable[[], Other]) -> tuple[Result, Other]:

@@ -16,7 +16,7 @@ import torch.nn.functional as F
 from torch import Tensor
 from torch.autograd.function import once_differentiable
 
-from everypoint.base.host.threads import in_threads
+from everypoint.base.host.threads import for_each
 from everypoint.base.numerics.compiled import compiled, inlined, subroutine
 from everypoint.base.numerics.reproducible import subnormals_flushed
 from everypoint.base.numerics.vectors import LANES, larger, load, store, total, zeros
@@ -357,6 +357,6 @@ class Couplings(torch.autograd.Function):
                 times = route.times[route.stops[stop, 3]]
                 _add_to_table(route.layout, saved.kept[stop], times, of_first[stop], of_tables[block])
 
-        list(in_threads(fill_table, range(len(of_tables))))
+        for_each(fill_table, range(len(of_tables)))
         of_weights = of_tables, *(of.sum(0) for of in into)
         return torch.from_numpy(of_points).to(grad.dtype), None, *map(torch.from_numpy, of_weights)

@@ -9,7 +9,7 @@ import itertools
 from collections.abc import Callable
 from typing import Any
 
-from everypoint.base.host.threads import in_threads, thread_count
+from everypoint.base.host.threads import for_each, thread_count
 from everypoint.base.numerics.reproducible import subnormals_flushed
 
 TILE = 64  # points whose hidden layers fit a processor's first cache
@@ -31,4 +31,4 @@ def in_parts(loop: Callable[..., None], points: int, *arguments: Any) -> None:
     def run(rows: tuple[int, int]) -> None:
         loop(*arguments, *rows)
 
-    list(in_threads(run, itertools.pairwise(edges)))
+    for_each(run, itertools.pairwise(edges))

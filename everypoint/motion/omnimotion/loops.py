@@ -193,7 +193,7 @@ def _backward(
 
     ``into`` has the gradients of the weights for each part of the points. ``transposed`` are the first two weights.
     """
-    room = np.empty((TILE, weights.first.shape[1]), np.float32)
+    encodings = np.empty((TILE, weights.first.shape[1]), np.float32)
     hidden = np.empty((weights.middle.shape[1] + 1, TILE, weights.first.shape[2]), np.float32)
     of_hidden, of_encoded = np.empty_like(hidden), np.empty((TILE, transposed[0].shape[2]), np.float32)
     for stop in range(len(route.stops) - 1, -1, -1):
@@ -201,7 +201,7 @@ def _backward(
         for first in range(begin, end, TILE):
             some, own = of_points[first : min(first + TILE, end)], (first // PART, block)
             count, frames, kept = len(some), route.frames[row][first:], saved[stop][first:]
-            encoded, last = room[:count], weights.last[block]
+            encoded, last = encodings[:count], weights.last[block]
             _encode(kept, encoded)
             _hidden_layers(weights, block, encoded, frames, route.slope, hidden)
             _move_back(last, hidden[-1], kept, axis, some, into.last[own], into.last_bias[own], of_hidden[-1])

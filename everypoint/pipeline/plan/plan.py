@@ -16,7 +16,7 @@ from typing import Any, cast
 import numpy as np
 
 from everypoint.applications.report.experiment import Experiment
-from everypoint.applications.report.experiment_files import FOLDER, MAX_NAME_LENGTH, file_names
+from everypoint.applications.report.experiment_files import FOLDER, file_names
 from everypoint.applications.report.experiment_tables import FILES
 from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.base.artifacts.runs.result import Result
@@ -34,6 +34,8 @@ from everypoint.pipeline.stages.chain import Chain
 from everypoint.pipeline.stages.framework.declaration import Step
 from everypoint.pipeline.stages.framework.keys import has_optional_weights
 from everypoint.pipeline.stages.framework.video import Video
+
+MAX_NAME_LENGTH = 40  # of the methods' names in that of an experiment's folder
 
 
 class PlannedVideo(Video):

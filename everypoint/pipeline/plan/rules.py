@@ -22,6 +22,7 @@ from everypoint.data.video.sources.content import cached_sha256
 from everypoint.errors import InputError, ends_with_a_sentence
 from everypoint.pipeline.jobs.device import device_of_job
 from everypoint.pipeline.jobs.gpu_requests import NEEDED_GPUS, requested_gpus
+from everypoint.pipeline.jobs.parts import part_of
 from everypoint.pipeline.plan import changes
 from everypoint.pipeline.plan.plan import Plan, expanded
 from everypoint.pipeline.plan.resources.needs import Needs
@@ -187,7 +188,7 @@ class Rules:
 
         def share(wildcards: Any) -> int:
             step = self.step(wildcards)
-            parts = int(step.part.partition("of")[2] or 1)
+            _, parts = part_of(step.part or "1of1")
             return least if self.needs.on_gpu(step) else max(least, cores // (self._busy * parts))
 
         return with_signature(share)

@@ -6,7 +6,6 @@ which add up along a track. One level of DIS's patch search, started from RAFT's
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
@@ -14,6 +13,7 @@ import cv2
 import numpy as np
 
 from everypoint.base.artifacts.flows import decode_flow, encode_flow
+from everypoint.base.host.threads import per_thread
 from everypoint.base.numerics.overlap import in_background
 from everypoint.correspondences.flow.compiled_dis import CompiledDis
 from everypoint.correspondences.flow.dis import LEAN, SMALLEST_SIDE, SMOOTHNESS_NEAR
@@ -24,7 +24,7 @@ class RefinedSession:
 
     def __init__(self, session: Any, frames: np.ndarray) -> None:
         self._session, self._frames, self.group_size = session, frames, session.group_size
-        self._of_thread = threading.local()  # a search has buffers, so each thread needs its own
+        self._search = per_thread(lambda: CompiledDis(*LEAN, SMOOTHNESS_NEAR))  # it has buffers
 
     def flows(self, source: int, targets: Sequence[int]) -> np.ndarray:
         """See :class:`everypoint.correspondences.flow.base.FlowSession`."""
@@ -60,6 +60,4 @@ class RefinedSession:
             return flow
         first, second = (cv2.cvtColor(np.array(self._frames[t]), cv2.COLOR_RGB2GRAY) for t in (source, target))
         is_known = np.isfinite(flow)
-        if not hasattr(self._of_thread, "search"):
-            self._of_thread.search = CompiledDis(*LEAN, SMOOTHNESS_NEAR)
-        return np.where(is_known, self._of_thread.search.calc(first, second, np.where(is_known, flow, 0)), flow)
+        return np.where(is_known, self._search().calc(first, second, np.where(is_known, flow, 0)), flow)

@@ -39,9 +39,8 @@ def check_requirements(
     plan: Plan, planned: Iterable[tuple[str, str]] = (), *, uses_conda: bool = False
 ) -> Generator[Finding, None, list[str]]:
     """Fetch the weights as the driver would; returns their names. ``planned`` are the stages of a dry run's jobs."""
-    of_videos = {
-        name for name, stage in all_stages().items() if stage.per != "method"
-    }  # only some videos may have these
+    # Only some videos may have these.
+    of_videos = {name for name, stage in all_stages().items() if stage.per != "method"}
     stages = [*every_stage(plan), *((name, key) for name, key in planned if name in of_videos)]
     stages += [("geometry", "")] if plan.config.geometry.enabled else []
     missing = list(missing_packages(plan, stages))

@@ -1,4 +1,4 @@
-// Images of frames from the server. One that it refuses is not asked for again at once, and its message is passed on.
+// Images of frames from the server. If it refuses one, the page shows its message and waits before the next request.
 
 import { Frames } from "./player.js";
 import { ask } from "./server.js";

@@ -10,7 +10,7 @@ import numpy as np
 
 from everypoint.base.artifacts.long_tracks import LongTracks, joined
 from everypoint.base.host.progress import Progress
-from everypoint.base.host.threads import in_threads
+from everypoint.base.host.threads import for_each, in_threads
 from everypoint.base.track_arrays import TrackArrays, batches
 from everypoint.config.flow import FlowMethod
 from everypoint.config.tracking.long_tracks import SPAN_FRAMES, LongTrackOptions
@@ -124,5 +124,5 @@ def corrected(tracks: LongTracks, start: np.ndarray, threads: int = 1) -> LongTr
         other = ~own & (found.evidence > FOUND) & inside_index(found.xy, *tracks.size)
         out.xy[rows], out.visible[rows] = np.where(other[..., None], found.xy, tracks.xy[rows]), own | other
 
-    list(in_threads(correct, batches(len(start), VOTES_AT_ONCE), threads))
+    for_each(correct, batches(len(start), VOTES_AT_ONCE), threads)
     return out

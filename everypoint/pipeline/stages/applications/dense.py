@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import logging
 from collections.abc import Sequence
 from pathlib import Path
@@ -49,6 +50,7 @@ def run(
 
     Videos differ in length, so frames beyond the end are left out with a warning, unless all are.
     """
+    from everypoint.base.artifacts.stored_dense import save_dense
     from everypoint.pipeline.clip.clip import Clip
 
     prepare(device, threads, network=options.needs_device or (options.uses_torch and device != "cpu"))
@@ -62,7 +64,7 @@ def run(
     clip, folder = Clip.of(footage, preset, options, **stored), FolderWriter(output, digest)
     for frame in chosen:
         if not folder.has(name := f"frame-{frame}.npz"):
-            folder.add(name, clip.dense(frame).save)
+            folder.add(name, functools.partial(save_dense, dense=clip.dense(frame)))
     if len(chosen) < len(wanted):
         logger.warning("some of dense.frames are left out, because only %d frames are used", count)
     folder.publish()

@@ -84,9 +84,8 @@ def run(
     occluders = objects_in(objects, video)
     parts = [given._replace(layers=[layer]) for layer in given.layers] or [given]
     carried = [clip.carry(part, footage.config.paint, occluders) for part in parts]
-    if (
-        results and given.paint and (given.layers or len(given.images) == 1)
-    ):  # the viewer shows a single image as a layer
+    # The viewer shows a single image as a layer.
+    if results and given.paint and (given.layers or len(given.images) == 1):
         placements = given.layers or [PlacedLayer(t, image, {}) for t, image in given.images.items()]
         behind = [row["file"] for row in atomic.read_json(objects)["objects"]] if objects else []
         layers = {

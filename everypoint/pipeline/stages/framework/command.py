@@ -16,7 +16,6 @@ from typing import Any, get_origin
 from everypoint.base.artifacts.read_errors import retried
 from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
 from everypoint.base.artifacts.runs.store import Store
-from everypoint.base.host.threads import thread_limit
 from everypoint.config.base import NAMING, Method, Options, method_from, type_arguments
 from everypoint.config.trackers import Preset, parse_preset
 from everypoint.config.user import Config
@@ -184,10 +183,7 @@ class Command:
 
     def _compute(self) -> None:
         stage, flags, values = self._stage, self._flags, dict(self._step.arguments)
-        for name, paths in self._inputs.items():
-            values[name] = paths if get_origin(stage.types[name]) is Sequence else paths[0]
+        values |= {name: stage.as_argument(name, paths) for name, paths in self._inputs.items()}
         values |= {"output": flags.output, "part": flags.part, "device": self.job.device, "threads": flags.threads}
         values |= {"digest": Key(flags.key).of_part(flags.part).digest, "video": flags.video, "preset": flags.name}
-        flags.output.parent.mkdir(parents=True, exist_ok=True)
-        with thread_limit(flags.threads):
-            stage.run(**{name: value for name, value in values.items() if name in stage.types})
+        stage.call(values)

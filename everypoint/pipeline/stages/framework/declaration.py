@@ -16,6 +16,7 @@ from typing import Annotated, Any, Literal, NamedTuple, cast
 import numpy as np
 
 from everypoint.base.artifacts.folder import fingerprint_of
+from everypoint.base.host.threads import thread_limit
 from everypoint.config.base import Options, type_arguments
 from everypoint.config.cost import NOTES, Cost
 from everypoint.data.video.sources.discover import Entry
@@ -239,6 +240,16 @@ class Stage:
     def run(self) -> Callable[..., None]:
         """The function ``run`` of its module."""
         return sys.modules[self.module].run
+
+    def call(self, values: Mapping[str, Any]) -> None:
+        """Call ``run`` with those of the values that it takes, on as many threads as their ``threads`` allows."""
+        values["output"].parent.mkdir(parents=True, exist_ok=True)
+        with thread_limit(values["threads"]):
+            self.run(**{name: value for name, value in values.items() if name in self.types})
+
+    def as_argument(self, name: str, paths: list[Path]) -> Path | list[Path]:
+        """The paths of an input as ``run`` takes them: as a list, or as its only path."""
+        return paths if typing.get_origin(self.types[name]) is Sequence else paths[0]
 
     @functools.cached_property
     def types(self) -> dict[str, Any]:

@@ -192,7 +192,7 @@ def _options(choices: _Choices) -> tuple[dict[str, Any], dict[str, Any]]:
         elif isinstance(value, Options):
             section = name if name != "options" else "frames" if step.stage.role is Role.DECODING else step.stage.name
             options |= {f"{section}.{path}": of for path, of in value.settings(with_defaults=True).items()}
-            settings |= {f"{section}.{path}": of for path, of in value.settings().items()} or {}
+            settings |= {f"{section}.{path}": of for path, of in value.settings().items()}
         elif name != "source":  # which only chooses the sections of a preset
             options[name] = settings[name] = value
     ignored = tuple(f"{path}." for path in choices.ignored)

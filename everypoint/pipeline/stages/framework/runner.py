@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any, get_origin
+from typing import Any
 
 import numpy as np
 
@@ -13,7 +13,6 @@ from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.base.artifacts.runs.key import Key
 from everypoint.base.artifacts.runs.store import Store
 from everypoint.base.artifacts.video import VideoMeta, stored_with_meta, write_meta, write_video
-from everypoint.base.host.threads import thread_limit
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.stages.framework.declaration import Input, Role, Step
 from everypoint.pipeline.stages.framework.keyed import KeyedResult
@@ -69,8 +68,7 @@ class Runner:
         """Make these inputs of a step, as far as it has them, and return their paths as its stage takes them."""
         inputs, found = step.inputs(), {}
         for name in (name for name in names if name in inputs and name not in self._given):
-            paths = list(map(self._path, inputs[name]))
-            found[name] = paths if get_origin(step.stage.types[name]) is Sequence else paths[0]
+            found[name] = step.stage.as_argument(name, list(map(self._path, inputs[name])))
         return found
 
     def store_frames(self) -> Path:
@@ -103,6 +101,4 @@ class Runner:
         values |= self.input_paths(step, inputs) | {"output": output, "footage": footage, "digest": digest}
         values |= {"video": step.video.name, "preset": step.name, "part": step.part}
         values |= {"device": footage.config.device, "threads": self._threads} | self._given
-        output.parent.mkdir(parents=True, exist_ok=True)
-        with thread_limit(self._threads):
-            stage.run(**{name: value for name, value in values.items() if name in stage.types})
+        stage.call(values)
