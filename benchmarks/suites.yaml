@@ -12,15 +12,6 @@ trackers:
   omnimotion-fast: {preset: omnimotion-fast}
   brief-motion-model: {preset: motion-model, options: {optimize: {steps: 300}}}
   omnimotion-raft: {preset: omnimotion-raft}
-  raft-without-resnet:
-    preset: omnimotion-raft
-    options: {long_tracks: {features: null}}
-  chained-raft:
-    preset: chain
-    options: {flow: {kind: raft, iterations: 8}}
-  chained-refined-raft:
-    preset: chain
-    options: {flow: {kind: raft, iterations: 8, refine: true}}
 
 suites:
   whole:
@@ -91,7 +82,7 @@ suites:
   raft:
     by_name: true
     clips: [*whole]
-    trackers: [chained-raft, chained-refined-raft, raft-without-resnet, omnimotion-raft]
+    trackers: [omnimotion-raft]
 
 scripts:
   ablation: {command: accuracy/ablation.py, trackers: [quick]}
@@ -102,9 +93,10 @@ scripts:
   cores: {command: speed/cores.py, trackers: [quick], timing: true, by_name: true}
   first-run: {command: speed/first_run.py demo, timing: true, trackers: [quick, cadex-fast, omnimotion-fast]}
   noise: {command: accuracy/gate.py --noise, by_name: true}
+  seeds: {command: accuracy/seeds.py, trackers: [cadex-fast, omnimotion-fast], by_name: true}
   long-steps: {command: accuracy/long_videos.py steps, trackers: [quick], by_name: true}
   long-replay: {command: accuracy/long_videos.py replay, trackers: [quick], by_name: true}
-  labels: {command: accuracy/labels.py, trackers: [draft, quick], revision: 2}
+  labels: {command: accuracy/labels.py, trackers: [draft, quick], revision: 3}
   cameras: {command: accuracy/geometry.py paths --colmap, by_name: true}
   camera-variants: {command: accuracy/geometry_sweep.py cameras --seed 2, by_name: true}
   objects: {command: accuracy/objects.py mask, by_name: true}

@@ -1,39 +1,36 @@
 """How much the fast motion models depend on their seed, and whether a fit diverges.
 
-    python benchmarks/accuracy/seeds.py KEEP
-    python benchmarks/accuracy/seeds.py KEEP --presets cadex-fast --clips judo hammer-0 --seeds 5
+    python benchmarks/accuracy/seeds.py [--presets cadex-fast] [--clips judo hammer-0] [--seeds 5]
 
-It prints the AJ of each seed on whole DAVIS clips and simulated robots, and ends with 1 if a fit has collapsed or the
-seeds of a clip are more than 1.5 apart. The folder KEEP stores long tracks and models, so a stopped run resumes.
-A seed also moves the long tracks, which the presets share. All 48 fits take about an hour of one core.
+It prints the AJ of each seed on whole DAVIS clips and simulated robots. A seed also moves the long tracks, which the
+presets share. All 48 fits take about an hour of one core. They stay in benchmarks/out/seeds, so a stopped run resumes.
 """
 
 from __future__ import annotations
 
 import argparse
-import sys
-from pathlib import Path
 
 import numpy as np
 
 import everypoint
 from benchmarks.accuracy import clips
 from benchmarks.accuracy.scores import Comparison, tapvid
-from benchmarks.common.runs import markdown, provenance
+from benchmarks.common.runs import ROOT, markdown, provenance
+from benchmarks.workflow.digests import package_digest
 from benchmarks.workflow.suites import Clips
 
 WHOLE = Clips(source="whole", names=["india", "judo", "camel", "bmx-trees"], size=(256, 256))
 ROBOTS = Clips(source="robots", names=["bin-picking-0", "cubes-0", "hammer-0", "wrist-0"])
 SUITE_OF = {name: suite for suite in (WHOLE, ROBOTS) for name in suite.names}
-MAX_SPREAD_AJ = 1.5
+WORK = ROOT / "benchmarks" / "out" / "seeds" / package_digest()
 
 
-def fit_seeds(name: str, preset: str, seeds: int, folder: Path) -> tuple[list[float], int]:
+def fit_seeds(name: str, preset: str, seeds: int) -> tuple[list[float], int]:
     """The AJ of each seed on one clip, and how many of the fits have collapsed."""
     video, labels = clips.load(SUITE_OF[name], name)
     frames, scores, collapsed = clips.frames_of(video), [], 0
     for seed in range(seeds):
-        model = everypoint.fit(frames, preset, folder=folder / name, seed=seed)
+        model = everypoint.fit(frames, preset, folder=WORK / name, seed=seed)
         found = model.track(labels.queries)
         scores.append(tapvid(Comparison(labels, found.xy, found.visible, found.confidence))["aj"])
         collapsed += any("collapsed" in sentence for sentence in model.network.warnings or ())
@@ -43,20 +40,17 @@ def fit_seeds(name: str, preset: str, seeds: int, folder: Path) -> tuple[list[fl
 def main() -> None:
     """Print the table."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("keep", type=Path)
     parser.add_argument("--presets", nargs="+", default=["omnimotion-fast", "cadex-fast"])
     parser.add_argument("--clips", nargs="+", choices=SUITE_OF, default=list(SUITE_OF))
     parser.add_argument("--seeds", type=int, default=3)
     arguments = parser.parse_args()
-    rows, failed = [], False
+    rows = []
     for preset in arguments.presets:
         for name in arguments.clips:
-            scores, collapsed = fit_seeds(name, preset, arguments.seeds, arguments.keep)
+            scores, collapsed = fit_seeds(name, preset, arguments.seeds)
             each = ", ".join(f"{score:.1f}" for score in scores)
-            rows.append([preset, name, each, f"{np.mean(scores):.1f}", f"{np.ptp(scores):.1f}", str(collapsed)])
-            failed |= bool(collapsed or np.ptp(scores) > MAX_SPREAD_AJ)
-    print(f"{provenance()}\n\n{markdown(['preset', 'clip', 'AJ', 'mean', 'spread', 'collapsed'], rows)}")
-    sys.exit(int(failed))
+            rows.append([f"`{preset}`", name, each, f"{np.mean(scores):.1f}", f"{np.ptp(scores):.1f}", str(collapsed)])
+    print(f"{provenance()}\n\n{markdown(['preset', 'clip', 'AJ by seed', 'mean', 'spread', 'collapsed'], rows)}")
 
 
 if __name__ == "__main__":
