@@ -89,7 +89,8 @@ scripts:
   waiting:
     command: speed/waiting.py
     timing: true
-    trackers: [draft, live, quick, motion-model, cadex-fast, omnimotion-fast]
+    trackers: [draft, live, quick, motion-model, cadex-fast, omnimotion-fast, omnimotion-raft]
+    revision: 2
   cores: {command: speed/cores.py, trackers: [quick], timing: true, by_name: true}
   first-run: {command: speed/first_run.py demo, timing: true, trackers: [quick, cadex-fast, omnimotion-fast]}
   noise: {command: accuracy/gate.py --noise, by_name: true}
@@ -99,7 +100,7 @@ scripts:
   labels: {command: accuracy/labels.py, trackers: [draft, quick], revision: 3}
   cameras: {command: accuracy/geometry.py paths --colmap, by_name: true}
   camera-variants: {command: accuracy/geometry_sweep.py cameras --seed 2, by_name: true}
-  objects: {command: accuracy/objects.py mask, by_name: true}
+  objects: {command: accuracy/objects.py mask --clips dance-twirl kite-surf libby car-roundabout, by_name: true}
   streaming: {command: speed/streaming.py 18000 --preset draft --only track, trackers: [draft], by_name: true}
   planning: {command: speed/scale.py 1000 10000, timing: true, by_name: true}
   shards-planning: {command: speed/shards.py plan 1000 100000, timing: true, by_name: true}

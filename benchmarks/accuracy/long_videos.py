@@ -1,7 +1,7 @@
 """What the sweep of ``quick`` costs in accuracy and memory. Each command prints one table.
 
 python benchmarks/accuracy/long_videos.py steps     # clips that are one step, forced into several
-python benchmarks/accuracy/long_videos.py replay    # the kitchen, forwards and backwards for 10,000 frames
+python benchmarks/accuracy/long_videos.py replay    # the kitchen, forwards and backwards for 4,000 frames
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from everypoint.config.cost import LAG_FRAMES, STEP_FRAMES
 from everypoint.data.video.writing.encode import write_mp4
 
 SHORT_CLIPS = {"whole": ["india", "camel", "bmx-trees"], "robots": ["stack-0", "wrist-0"], "long": ["box"]}
-PASSES, EVERY_POINT = 10, 3
+PASSES, EVERY_POINT = 4, 3
 SETTINGS = {"device": "cpu", "on_cut": "ignore"}
 
 Table = tuple[list[str], list[list[str]]]

@@ -1,8 +1,8 @@
-"""Processor time, memory and disk space of a whole run on 32 frames of 480p with a grid, on one core.
+"""Time, memory and disk space of a whole run on 32 frames of 480p with a grid, on one core and on two. Needs Linux.
 
     python benchmarks/speed/waiting.py [--methods quick draft]
 
-Each run includes the overlays and the report. A small run before them compiles the loops.
+Each run includes Snakemake's start, the overlays and the report. A small run before them compiles the loops.
 """
 
 from __future__ import annotations
@@ -13,37 +13,59 @@ import os
 import subprocess
 import sys
 import tempfile
+import time
 from pathlib import Path
+from typing import NamedTuple
 
 from benchmarks.common.data_folder import provide_data
 from benchmarks.common.davis import CLIPS
 from benchmarks.common.runs import markdown, provenance
+from benchmarks.workflow.tracking import ONE_THREAD
 
 CLIP = CLIPS / "goat" / "color"
-MODELS = ("motion-model", "cadex-fast", "omnimotion-fast")
+MODELS = ("motion-model", "cadex-fast", "omnimotion-fast", "omnimotion-raft")
 METHODS = ("draft", "live", "quick", *MODELS)
+HEADER = ["preset", "seconds on one core", "on two", "gain", "memory, MB", "disk, MB"]
 
 
-def cost(*methods: str, **config: object) -> tuple[float, float, float]:
-    """The seconds of a run and all its children, the MB of the largest of them, and the MB of its files."""
-    command = [sys.executable, "-m", "everypoint", "run", str(CLIP), "--methods", *methods, "--cores", "1"]
-    names = {"PYTHONDONTWRITEBYTECODE": "", "OMP_NUM_THREADS": "1", "PYTHON_CPU_COUNT": "1"}
+class Cost(NamedTuple):
+    """What one run has used."""
+
+    seconds: float  # elapsed
+    memory_mb: float  # of its largest process
+    disk_mb: float
+
+
+def cost(methods: list[str], cores: int, **config: object) -> Cost:
+    """Run some presets in an empty folder, bound to so many cores."""
+    chosen = ",".join(map(str, sorted(os.sched_getaffinity(0))[:cores]))
+    command = ["taskset", "-c", chosen, sys.executable, "-m", "everypoint", "run", str(CLIP), "--methods", *methods]
+    environment = {name: value for name, value in os.environ.items() if name not in ONE_THREAD}
+    environment["PYTHONDONTWRITEBYTECODE"] = ""
     with tempfile.TemporaryDirectory() as folder:
         Path(folder, "workflow_config.yaml").write_text(json.dumps({"seed": 0} | config))
-        with subprocess.Popen(command, cwd=folder, env=os.environ | names, stdout=subprocess.DEVNULL) as process:
+        start = time.monotonic()
+        with subprocess.Popen(command, cwd=folder, env=environment, stdout=subprocess.DEVNULL) as process:
             _, status, usage = os.wait4(process.pid, 0)
+        seconds = time.monotonic() - start
         disk = sum({of.stat().st_ino: of.stat().st_size for of in Path(folder).rglob("*") if of.is_file()}.values())
     if status:
         sys.exit(f"{methods} has failed")
-    return usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024, disk / 1e6
+    return Cost(seconds, usage.ru_maxrss / 1024, disk / 1e6)
+
+
+def row(method: str) -> list[str]:
+    """The cells of one preset. Its memory is that on two cores."""
+    one, two = cost([method], 1), cost([method], 2)
+    times = f"{one.seconds:.0f}", f"{two.seconds:.0f}", f"{one.seconds / two.seconds:.2f}"
+    return [f"`{method}`", *times, f"{two.memory_mb:.0f}", f"{two.disk_mb:.0f}"]
 
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--methods", nargs="+", default=METHODS, metavar="PRESET")
+    parser.add_argument("--methods", nargs="+", default=list(METHODS), metavar="PRESET")
     given = parser.parse_args()
     provide_data()
     few_steps = {name: {"optimize": {"steps": 3}} for name in MODELS if name in given.methods}
-    cost(*given.methods, frames={"max_frames": 3, "max_side": 128}, overrides=few_steps)
-    rows = [[f"`{name}`", *(f"{figure:.0f}" for figure in cost(name))] for name in given.methods]
-    print(provenance(), markdown(["preset", "processor seconds", "memory, MB", "disk, MB"], rows), sep="\n\n")
+    cost(given.methods, 2, frames={"max_frames": 3, "max_side": 128}, overrides=few_steps)
+    print(provenance(), markdown(HEADER, [row(method) for method in given.methods]), sep="\n\n")
