@@ -12,7 +12,7 @@ import numpy as np
 from everypoint.applications.segmentation.matting import cut_out, matte_of
 from everypoint.applications.segmentation.measures import measures_of
 from everypoint.applications.segmentation.views import unpacked
-from everypoint.base.artifacts.times import STATED, capture_times, time_base
+from everypoint.base.artifacts.times import STATED, stated_times, time_base
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.correspondences.flow.warps import resized
 from everypoint.data.video.lazy import LazyFrames
@@ -68,7 +68,7 @@ class ObjectMasks(Sequence[np.ndarray]):
     def table(self) -> list[dict[str, Any]]:
         """One row per object and frame: its area, centre, box and orientation in pixels and degrees; NaN if absent."""
         recorded, fps = self.meta.for_tracks, self.meta.fps / self.meta.stride
-        times, base = capture_times(recorded, fps, len(self)).tolist(), time_base(recorded, fps)
+        times, base = stated_times(recorded, fps, len(self)).tolist(), time_base(recorded, fps)
         return [
             {"object": name, "number": number, "t": t, "time_s": time}
             | measures_of(self.mask(number, t), self.meta.pixel_aspect)

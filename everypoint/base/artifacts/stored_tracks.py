@@ -18,7 +18,7 @@ from everypoint import __version__
 from everypoint.base.artifacts import atomic, recordings
 from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.base.artifacts.points import Role
-from everypoint.base.artifacts.times import STATED, capture_times, time_base
+from everypoint.base.artifacts.times import STATED, capture_times, stated_times, time_base
 from everypoint.errors import ArtifactError, InputError, nearest, shown
 
 if TYPE_CHECKING:
@@ -255,7 +255,8 @@ def _read_arrays(path: str | os.PathLike[str]) -> dict[str, Any]:
 def save_tracks_csv(path: str | os.PathLike[str], tracks: Tracks) -> None:
     """Write one row per query and frame, with raster coordinates in pixels of the original frames."""
     frames, points = tracks.visible.shape
-    times = _texts([f"{t},{time:.4f},".replace("nan", "") for t, time in enumerate(tracks.times)])
+    seconds = stated_times(tracks.meta, tracks.fps, frames)
+    times = _texts([f"{t},{time:.4f},".replace("nan", "") for t, time in enumerate(seconds)])
     source_header, sources = _source_columns(tracks)
     at_once = max(1, ROWS_AT_ONCE // max(1, frames))
 
@@ -279,6 +280,8 @@ def _source_columns(tracks: Tracks) -> tuple[bytes, np.ndarray]:
     header, numbers = b",source_frame,source_time_s", tracks.source_frames
     played = tracks.meta.get("times") or np.arange(len(numbers)) / tracks.fps
     ends = [f",{frame},{tracks.start_time + time:.4f}" for frame, time in zip(numbers, played, strict=True)]
+    if tracks.meta.get("assumed_rate"):
+        ends = [f",{frame}," for frame in numbers]
     if starts := tracks.meta.get("file_starts"):
         header, names = header + b",source_file,file_frame", [csv_cell(shown(name)) for name in tracks.meta["files"]]
         places = zip(ends, numbers, np.searchsorted(starts, numbers, side="right") - 1, strict=True)

@@ -38,6 +38,11 @@ def capture_times(meta: Mapping[str, Any], fps: float, count: int) -> np.ndarray
     return np.full(count, np.nan) if meta.get("time_conflict") else likely_times(meta, fps, count)
 
 
+def stated_times(meta: Mapping[str, Any], fps: float, count: int) -> np.ndarray:
+    """Like :func:`capture_times`, but also NaN if the source has no rate. Tables contain these times."""
+    return np.full(count, np.nan) if meta.get("assumed_rate") else capture_times(meta, fps, count)
+
+
 def likely_times(meta: Mapping[str, Any], fps: float, count: int) -> np.ndarray:
     """Like :func:`capture_times`, even if a statement contradicts them. A repeated picture keeps its first time."""
     played = np.array(meta.get("times") or np.arange(count) / fps, np.float64)

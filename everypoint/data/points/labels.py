@@ -16,10 +16,13 @@ import numpy as np
 from everypoint import geometry
 from everypoint.base.artifacts.points import NO_RANGE, Role
 from everypoint.base.artifacts.video import VideoMeta
+from everypoint.config.sections import FramesOptions
 from everypoint.data.points.numbers import MISSING, Numbers
 from everypoint.data.points.query_rows import Rows, check_scale, frame_of, label_of
 from everypoint.data.points.table import Sheet, Table
 from everypoint.data.points.visibility import Status, Visibility
+from everypoint.data.video.decoding.ranges import size_of
+from everypoint.data.video.decoding.stills import is_stills, open_stills
 from everypoint.data.video.paths import shown
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError, some
@@ -58,6 +61,20 @@ class Source:
     def sheet(self) -> Sheet:
         """The file as text."""
         return Sheet(self.path, self.text)
+
+    @functools.cached_property
+    def last_frame(self) -> int | None:
+        """The video's last frame number, if known. For a video file of which more may follow, 5 % are added."""
+        if (entry := self.entry) is None:
+            return None
+        if is_stills(entry):
+            return len(open_stills(entry, FramesOptions())) - 1
+        size, used = size_of(entry), self.meta.start + self.meta.stride * (self.meta.frames - 1)
+        if not (expected := size and size.frames):
+            return None
+        if expected <= used + self.meta.stride:  # there is no further frame that could be in use
+            return max(used, expected - 1)
+        return max(used, round(expected * 1.05) + 1)
 
     @property
     def video(self) -> Path:

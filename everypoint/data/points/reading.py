@@ -12,7 +12,6 @@ import numpy as np
 from everypoint import geometry
 from everypoint.base.artifacts.points import NO_RANGE
 from everypoint.base.artifacts.video import VideoMeta
-from everypoint.config.sections import FramesOptions
 from everypoint.data.points.formats import deeplabcut, imagej, particles, sleap, trackmate
 from everypoint.data.points.labels import Labels, Source
 from everypoint.data.points.ownership import own_rows
@@ -21,8 +20,6 @@ from everypoint.data.points.roles import roles_in
 from everypoint.data.points.table import SOURCE_FRAME, Table, plain
 from everypoint.data.points.units import FROM_1, name_and_unit, pixel_in
 from everypoint.data.points.visibility import Visibility
-from everypoint.data.video.decoding.ranges import size_of
-from everypoint.data.video.decoding.stills import is_stills, open_stills
 from everypoint.data.video.paths import shown
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
@@ -53,7 +50,8 @@ def read_labels(
         InputError: the file is of no known format or too large, or it does not fit the video.
         MissingPackageError: its reader needs a package of the extra ``all``.
     """
-    source, last = Source(path, meta, entry, text, predictions), _last_frame(entry, meta) if entry else None
+    source = Source(path, meta, entry, text, predictions)
+    last = source.last_frame
     for read in READERS:
         if (labels := read(source)) is not None:
             if last is not None and (latest := labels.rows.t.max()) > last:
@@ -128,15 +126,3 @@ def first_frame(table: Table, frames: np.ndarray, lines: np.ndarray, unit: str, 
         cure = f"call the column 'frame ({FROM_1})' if 1 is the first frame, else 'frame (from 0)'"
         log.warning("%s starts at frame 1, which is taken as the second frame; %s", table.name, cure)
     return 0
-
-
-def _last_frame(entry: Entry, meta: VideoMeta) -> int | None:
-    """The last frame number of the source. For a video file of which more may follow, 5 % are added."""
-    if is_stills(entry):
-        return len(open_stills(entry, FramesOptions())) - 1
-    size, used = size_of(entry), meta.start + meta.stride * (meta.frames - 1)
-    if not (expected := size and size.frames):
-        return None
-    if expected <= used + meta.stride:  # there is no further frame that could be in use
-        return max(used, expected - 1)
-    return max(used, round(expected * 1.05) + 1)

@@ -4,6 +4,7 @@ import dataclasses
 import json
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 from everypoint.data.marks.mark import Mark
@@ -103,6 +104,36 @@ def yolo(row, folder):
 )
 def test_rows_of_yolo_that_resemble_another_kind(row, tmp_path):
     assert yolo(row, tmp_path) == ("class0", (16, 12, 48, 48))
+
+
+def row_of(*parts):
+    return " ".join(f"{value:.6g}" for value in np.concatenate([np.ravel(part) for part in (0, *parts)]))
+
+
+@pytest.mark.parametrize("count", [27, 28])
+@pytest.mark.parametrize("rest", [(), (0.9,), (7,)])
+def test_a_polygon_as_long_as_a_pose_is_a_polygon(count, rest, tmp_path):
+    angles = np.linspace(0, 2 * np.pi, count, endpoint=False) + 0.8  # its first corners also make a plausible box
+    corners = 0.5 + 0.2 * np.column_stack([np.cos(angles), np.sin(angles)])
+    box = yolo(row_of(corners, rest), tmp_path)[1]
+    assert box == pytest.approx(np.ravel([corners.min(0), corners.max(0)] * np.array([64, 48])), abs=0.01)
+
+
+@pytest.mark.parametrize("hidden", [0, 6, 12])
+def test_a_pose_as_long_as_a_polygon_is_a_box(hidden, tmp_path):
+    random = np.random.default_rng(hidden)
+    for _ in range(10):
+        centre, size = random.uniform(0.3, 0.7, 2), random.uniform(0.05, 0.6, 2)
+        places = centre + size * random.uniform(-0.5, 0.5, (17, 2))
+        keypoints = np.column_stack([places, random.uniform(0.5, 1, 17)])
+        keypoints[17 - hidden :] *= 0, 0, 0.1
+        box = yolo(row_of(centre, size, keypoints, 0.9), tmp_path)[1]
+        assert box == pytest.approx(np.ravel([centre - size / 2, centre + size / 2] * np.array([64, 48])), abs=0.01)
+
+
+def test_a_row_that_is_neither_a_polygon_nor_a_pose_is_refused(tmp_path):
+    with pytest.raises(InputError, match="cross themselves, and as poses their keypoints lie far outside"):
+        yolo(row_of((0.2, 0.2, 0.1, 0.1), np.random.default_rng(0).uniform(0.5, 1, 50), 0.9), tmp_path)
 
 
 def test_a_last_corner_on_the_lower_edge_is_not_taken_for_an_id(tmp_path):

@@ -22,6 +22,10 @@ from everypoint.errors import InputError
 
 CLASS_LISTS = ("classes.txt", "obj.names")
 HUMAN_POSE = 4 + 17 * 3  # numbers of a box with COCO's keypoints
+MIN_KEYPOINT_SCORE = 0.5  # below which Ultralytics may write a keypoint as 0, 0
+MAX_KEYPOINT_OFFSET = 0.75  # from the centre of its box, in widths and heights
+MAX_STRAY_SHARE = 0.1  # of the keypoints, which may lie further away
+SAMPLED_ROWS = 100  # that tell polygons from poses
 _OF_A_VIDEO = re.compile(r"(.+)_([1-9][0-9]{0,8})")
 
 log = logging.getLogger(__name__)
@@ -46,7 +50,7 @@ def read(source: MarkSource, files: Sequence[Path]) -> list[Detection]:
             raise InputError(f"{shown(file.name)} cannot be read", why)
         rows += [(t, row) for row in own or ()]
         source.check_count(len(rows))
-    posed = _are_poses([row for _, row in rows])
+    posed = _are_poses([row for _, row in rows], source.name)
     if posed:
         log.warning("%s: its boxes are read, without their keypoints", source.name)
     lasts = {row[-1] for _, row in rows if len(row) > 5}
@@ -68,11 +72,36 @@ def read(source: MarkSource, files: Sequence[Path]) -> list[Detection]:
     return found
 
 
-def _are_poses(rows: Sequence[list[float]]) -> bool:
-    """Whether keypoints follow each box: a person's 17 in predictions, or any number with visibilities in labels."""
+def _are_poses(rows: Sequence[list[float]], name: str) -> bool:
+    """Whether keypoints follow each box: a person's 17 in predictions, or any number with visibilities in labels.
+
+    A polygon of 27 or 28 corners is as long as a person's row. Raises :class:`InputError` if rows fit neither reading.
+    """
     labelled = all(len(row) > 7 and len(row) % 3 == 2 and set(row[7::3]) <= {0, 1, 2} for row in rows)
-    labelled = labelled and any(len(row) > 11 or row[7] == 2 for row in rows)  # else polygons with an id
-    return labelled or (bool(rows) and all(0 < len(row) - HUMAN_POSE <= 3 for row in rows))
+    if labelled and any(len(row) > 11 or row[7] == 2 for row in rows):  # else polygons with an id
+        return True
+    if not rows or not all(0 < len(row) - HUMAN_POSE <= 3 for row in rows):
+        return False
+    values = np.array([row[1 : HUMAN_POSE + 1] for row in rows])
+    sample = values[:: max(1, len(rows) // SAMPLED_ROWS), : HUMAN_POSE - 1]
+    if np.mean([_is_tangled(row.reshape(-1, 2)) for row in sample]) <= 0.5:
+        return False
+    keypoints = values[:, 4:].reshape(len(rows), -1, 3)
+    is_near = np.abs(keypoints[..., :2] - values[:, None, :2]) <= MAX_KEYPOINT_OFFSET * values[:, None, 2:4]
+    is_found = keypoints[..., 2] >= MIN_KEYPOINT_SCORE
+    if (is_found & ~is_near.all(axis=2)).sum() <= MAX_STRAY_SHARE * is_found.sum():
+        return True
+    why = "as polygons its rows cross themselves, and as poses their keypoints lie far outside their boxes"
+    raise InputError(f"{name} is ambiguous", why, "keep only the boxes, or convert the file to COCO")
+
+
+def _is_tangled(corners: np.ndarray) -> bool:
+    """Whether an outline [N, 2] crosses or retraces itself. Triples that are read as pairs zigzag in this way."""
+    corners = corners[(corners != np.roll(corners, 1, axis=0)).any(axis=1)]
+    edges, offsets = np.roll(corners, -1, axis=0) - corners, corners - corners[:, None]
+    sides = edges[:, None, 0] * offsets[..., 1] - edges[:, None, 1] * offsets[..., 0]  # of each corner, by edge
+    straddles = sides * np.roll(sides, -1, axis=1) < 0
+    return bool((straddles & straddles.T).any() or 2 * len(np.unique(corners, axis=0)) < len(corners))
 
 
 def _frames(source: MarkSource, files: Sequence[Path]) -> list[int]:

@@ -42,13 +42,30 @@ def read(source: Source) -> Labels | None:
 
 
 def _frames(source: Source, times: np.ndarray, unit: str, *, is_mtrackj: bool) -> np.ndarray:
-    """Convert a column of times to frame numbers. MTrackJ writes times: calibrated ones, or 1 s per frame."""
-    rate = source.meta.fps * (seconds(unit) or np.nan)
-    guesses = (1, rate) if is_mtrackj else ()
-    for factor in (1,) if unit in ("", FROM_1) else (rate,) if source.meta.playback_fps else guesses:
-        frames = times * factor - (unit == FROM_1)
-        if ((np.abs(frames - frames.round()) < ROUNDED * factor) & (frames >= 0) & (frames < 1e9)).all():
-            if unit not in ("", FROM_1):
-                log.warning("%s has no frame numbers; a frame is taken as %g %s", source.name, 1 / factor, shown(unit))
-            return frames
-    raise InputError(f"{source.name} cannot be used", f"its t is in {shown(unit)}", "add a column frame, from 0")
+    """Convert a column of times to frame numbers. Raises :class:`InputError` unless exactly one reading fits.
+
+    Times follow the interval of a calibrated stack. For any other video, MTrackJ uses the interval that is set in
+    ImageJ, which is 1 s by default and is not written.
+    """
+    if unit in ("", FROM_1) and _are_frames(times - (unit == FROM_1), ROUNDED):
+        return times - (unit == FROM_1)
+    meta, why, cure = source.meta, f"its t is in {shown(unit)}", "add a column frame, from 0"
+    rate = np.nan if meta.assumed_rate else meta.fps * (seconds(unit) or np.nan)
+    is_timed = (is_mtrackj or bool(meta.playback_fps)) and _are_frames(times * rate, ROUNDED * rate)
+    if is_mtrackj and not meta.playback_fps and rate != 1 and _are_frames(times, ROUNDED):
+        fits_rate = is_timed and (source.last_frame is None or round(times.max(initial=0) * rate) <= source.last_frame)
+        step = np.gcd.reduce(times.round().astype(int))  # more than 1 may be the interval
+        if step == 0 or (step == 1 and not fits_rate):
+            log.warning("%s has no frame numbers; a frame is taken as 1 %s", source.name, shown(unit))
+            return times
+        interval = f"{1 / rate if fits_rate else step:g} {shown(unit)}"
+        why += f" and has only whole numbers, so a frame may last 1 {shown(unit)}, as by default in ImageJ, or {interval}"
+        cure = f"if they count frames, rename that column to frame; otherwise {cure}"
+    elif is_timed:
+        log.warning("%s has no frame numbers; a frame is taken as %g %s", source.name, 1 / rate, shown(unit))
+        return times * rate
+    raise InputError(f"{source.name} cannot be used", why, cure)
+
+
+def _are_frames(numbers: np.ndarray, tolerance: float) -> bool:
+    return bool(((np.abs(numbers - numbers.round()) < tolerance) & (numbers >= 0) & (numbers < 1e9)).all())

@@ -161,12 +161,9 @@ def _inferred_unit(table: ListTable, bare: Sequence[RangeColumn]) -> str:
             raise InputError(f"{names} of {table.name} cannot be read", why, cure)
     elif not valid or any(map(str.isdigit, valid)):
         return FRAMES
-    elif not fractions and all(cells):
+    elif not fractions:  # pandas writes frames so in a column with gaps, and seconds always
         why = f"{valid[0]!r} may be seconds, or a frame that was converted to a decimal number"
         raise InputError(f"{names} of {table.name} cannot be read", why, "set lists.unit to seconds or frames")
-    elif not fractions:  # pandas writes whole numbers so in a column with gaps
-        logger.warning("%s: %s are read as frames; set lists.unit if they are seconds.", table.name, names)
-        return FRAMES
     if not any(":" in text for text in fractions):
         logger.warning("%s: %s are read as seconds; set lists.unit if they are frames.", table.name, names)
     return SECONDS

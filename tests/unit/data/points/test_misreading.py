@@ -253,7 +253,7 @@ SLICES = " ,Track n°,Slice n°,X,Y\n1,7,1,4,8\n2,7,3,30,30\n3,7,3,6,12\n"
     [
         "frame,y,x,mass,size,ecc,signal,raw_mass,ep,frame,particle\n0,8,4,1,1,0,1,1,0,0,7.0\n2,12,6,1,1,0,1,1,0,2,7\n",
         " ,Trajectory,Frame,x,y,z,m0,NPscore\n1,7,0,4,8,0,4.2,9.3\n2,7,2,6,12,0,4.2,0.6\n",
-        MTRACKJ.format("pixel", 4, 8, 6, 12, 2),
+        MTRACKJ.format("pixel", 4, 8, 6, 12, 2).replace("t [sec]", "frame"),
         MTRACKJ.format("micron", 2, 2, 3, 3, 0.08),
         SLICES,
     ],
@@ -267,6 +267,22 @@ def test_times_of_mtrackj_follow_the_interval_of_a_stack(read):
     assert read(MTRACKJ.format("pixel", 4, 8, 6, 12, 6), timed)["track-7"][1][0] == 3
     with pytest.raises(InputError, match="its t is in sec"):
         read(MTRACKJ.format("pixel", 4, 8, 6, 12, 0.3))
+
+
+@pytest.mark.parametrize("meta", [META, dataclasses.replace(META, fps=5.0, assumed_rate=True)])
+def test_mtrackj_counts_one_second_per_frame_if_no_other_interval_fits(read, meta):
+    assert read(MTRACKJ.format("pixel", 4, 8, 6, 12, 1), meta)["track-7"][1][0] == 1
+
+
+@pytest.mark.parametrize(("fps", "last", "other"), [(5.0, 1, "0.2 sec"), (25.0, 2, "2 sec")])
+def test_whole_seconds_of_mtrackj_that_fit_two_intervals_are_refused(read, fps, last, other):
+    with pytest.raises(InputError, match=f"may last 1 sec, .* or {other}.*rename that column to frame"):
+        read(MTRACKJ.format("pixel", 4, 8, 6, 12, last), dataclasses.replace(META, fps=fps))
+
+
+def test_times_of_mtrackj_do_not_follow_an_assumed_rate(read):
+    with pytest.raises(InputError, match="add a column frame"):
+        read(MTRACKJ.format("pixel", 4, 8, 6, 12, 0.2), dataclasses.replace(META, assumed_rate=True))
 
 
 def test_a_counter_that_is_clicked_twice_in_one_slice_stays_one_point(read, caplog):

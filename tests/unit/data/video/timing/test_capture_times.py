@@ -83,7 +83,8 @@ def test_numbered_images_have_speeds_per_frame_of_their_source(tmp_path):
     for t, image in zip(numbers, panning(numbers), strict=True):
         cv2.imwrite(str(folder / f"{t:04d}.png"), image)
     positions, measures = rows_of(exact_tracks(folder, numbers), tmp_path)
-    assert {row["time_base"] for row in positions} == {"assumed 25 frames per second"}
+    times = {(row["time_s"], row["source_time_s"], row["time_base"]) for row in positions}
+    assert times == {("", "", "assumed 25 frames per second")}
     assert {(row["time_s"], row["time_base"], row["speed_px_frame"]) for row in measures} == {("", "frames", "1")}
 
 

@@ -43,8 +43,8 @@ def listed(text, encoding="utf-8", name="list.csv"):
         (TABLE.replace(",", "\t"), "utf-16"),
         ("sep=,\nVideo,,,,\n,,,,\n" + TABLE.replace("\ndata/d", "\n,,,,\n\ndata/d"), "utf-8"),
         (TABLE.replace("path,name,start,end", "File Name, Clip name, Start Frame, END"), "utf-8"),
-        (TABLE.replace("end", "last frame").replace("10,30", "10.0,29.0"), "utf-8"),
-        (TABLE.replace(",", ";").replace("10;30", "10,00;30,00"), "utf-8"),
+        (TABLE.replace("start,end", "first frame,last frame").replace("10,30", "10.0,29.0"), "utf-8"),
+        (TABLE.replace(",", ";").replace("10;30", "10;30,00"), "utf-8"),
         (',path,label,name,start,end,queries\n0,"data/a.mp4",3,,,,\n1,data/día 2/b.mp4,4,grasp,10,30,q.csv', "utf-8"),
     ],
 )
@@ -150,8 +150,9 @@ def test_times(header, cells, options):
     assert listings(f"path,{header}\ndata/a.mp4,{cells}\n", **options)[0][:4] == (None, None, 1.5, 63)
 
 
-def test_whole_decimal_numbers_need_a_unit():
-    text = "path,start,end\ndata/a.mp4,1.0,3.0\n"
+@pytest.mark.parametrize("gap", ["", "data/c.mp4,,\n"])
+def test_whole_decimal_numbers_need_a_unit(gap):
+    text = f"path,start,end\ndata/a.mp4,1.0,3.0\n{gap}"
     with pytest.raises(EverypointError, match="'1.0' may be seconds.*set lists.unit"):
         listings(text)
     assert listings(text, unit="seconds")[0][:4] == (None, None, 1, 3)
