@@ -84,6 +84,8 @@ def track(
     start_time: float | str | None = None,
     end_time: float | str | None = None,
     clock: str = FRAMES.clock,
+    channel: int | None = None,
+    plane: int | None = None,
     max_side: int | None = FRAMES.max_side,
     resize: tuple[int, int] | None = None,
     on_cut: str = FRAMES.on_cut,
@@ -99,7 +101,7 @@ def track(
     (5, 12, 2)
     """
     used = {"start": start, "stride": stride, "max_frames": max_frames, "max_side": max_side, "resize": resize}
-    used |= {"clock": clock}
+    used |= {"clock": clock, "channel": channel, "plane": plane}
     used |= {"on_cut": on_cut, "cut_threshold": cut_threshold, "start_time": start_time, "end_time": end_time}
     used |= {"fps": fps, "checkpoint": checkpoint, "published": published, "options": options, "objects": objects}
     clip = open_clip(video, preset, device, reuse=False, **used, **misspelt)

@@ -27,6 +27,12 @@ class FramesOptions(Options):
     clock: Literal["auto", "exif", "names", "day-month", "month-day", "year-month", "wrap", "none"] = Field(
         "auto", description="What gives photos their order and times, and joined files their gaps (docs/clips.md)."
     )
+    channel: Annotated[int, Field(ge=0)] | None = Field(
+        None, description="The channel of a TIFF stack to track, from 0. null: the first, or all three colours."
+    )
+    plane: Annotated[int, Field(ge=0)] | None = Field(
+        None, description="The focal plane of a TIFF stack to track, from 0. null: the first."
+    )
     max_side: PositiveInt | None = Field(
         854, description="Shrink frames whose longer side has more pixels than this. null: never."
     )

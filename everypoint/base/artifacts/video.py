@@ -23,6 +23,7 @@ SAME_TIME = 0.002  # s; some containers count in milliseconds
 EXTRACTED = "frames.json"  # describes a frames.npy that was written apart from video.json
 _HASH = "frames_sha256"
 _OPTIONAL = {"clock": "auto", "timed_by": "", "files": [], "file_starts": [], "title": "", "interruptions": []}
+_SELECTION = {"channel": None, "plane": None}
 _OF_CAPTURE = {"slowdown": 1.0, "repeats": [], "converted_rate": False, "time_conflict": ""}  # see .times
 
 
@@ -68,10 +69,12 @@ class VideoMeta:
     converted_rate: bool = False  # these were inserted to raise the rate, and replace no lost pictures
     time_conflict: str = ""  # why the times of capture are unknown, and which option decides
     interruptions: list[list[int]] = field(default_factory=list)  # first frame and end of each flash, darkness or cover
+    channel: int | None = None  # the option frames.channel
+    plane: int | None = None  # the option frames.plane
 
     def as_json(self) -> dict[str, Any]:
         """Its fields, without the optional ones that are unset, so that the keys of stored results stay the same."""
-        fields, unset = dataclasses.asdict(self), _OPTIONAL | _OF_CAPTURE
+        fields, unset = dataclasses.asdict(self), _OPTIONAL | _SELECTION | _OF_CAPTURE
         return {name: value for name, value in fields.items() if name not in unset or value != unset[name]}
 
     @property
@@ -124,6 +127,7 @@ class VideoMeta:
             **{name: value for name in calibration if (value := getattr(self, name))},
             **{name: value for name, unset in _OF_CAPTURE.items() if (value := getattr(self, name)) != unset},
             **({"clock": self.clock} if self.clock != "auto" else {}),
+            **{name: value for name in _SELECTION if (value := getattr(self, name)) is not None},
             **({"files": self.files, "file_starts": self.file_starts} if self.files else {}),
             **({"pixel_aspect": self.pixel_aspect} if self.pixel_aspect != 1 else {}),
         }

@@ -106,7 +106,8 @@ def of_stills(entry: Entry) -> Calibration:
         sides = list(zip(header.pixel_size, units, strict=True))
     found = Calibration(not interval, interval or None)
     photos = photos_in(entry.path, entry.clock) if entry.kind == "images" and (header.ome or not interval) else None
-    if header.ome and entry.clock != "none" and (times := tiff.times_of(photos.files if photos else entry.files)):
+    files = photos.files if photos else entry.files
+    if header.ome and entry.clock != "none" and (times := tiff.times_of(files, entry.selection)):
         found = _timed(times, "OME-XML")
     elif photos and not interval:
         found = _timed(photos.times, photos.timed_by) if photos.times else found

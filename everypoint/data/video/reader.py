@@ -17,7 +17,7 @@ from everypoint.data.video.decoding.packets import frame_index, index_of
 from everypoint.data.video.decoding.process import Log
 from everypoint.data.video.decoding.ranges import cached_stream, in_frames
 from everypoint.data.video.decoding.seek import Seekable, SeekableStills, SeekableVideo, agrees
-from everypoint.data.video.decoding.stills import is_stills, open_stills
+from everypoint.data.video.decoding.stills import check_selection, is_stills, open_stills
 from everypoint.data.video.frame_cache import FrameCache
 from everypoint.data.video.memory import SHARE
 from everypoint.data.video.sizes import chosen_frames, working_size
@@ -48,6 +48,7 @@ class Reader(FrameCache):
     def __init__(
         self, entry: Entry, options: FramesOptions, megabytes: float = 2000, known: VideoMeta | None = None
     ) -> None:
+        check_selection(entry)
         meta, source = _opened(entry, in_frames(entry, options), known)
         frame_bytes = 3 * meta.height * meta.width
         fitting = int(min(megabytes * 1e6, free_memory() * SHARE) // frame_bytes)

@@ -13,6 +13,7 @@ from everypoint.config.cost import Size
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.cache import of_files
 from everypoint.data.video.decoding.image_header import image_size
+from everypoint.data.video.decoding.stack_axes import UNSELECTED, Selection
 from everypoint.data.video.paths import TIFF_SUFFIXES, bytes_of, image_files
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.tapvid import sizes_of
@@ -69,7 +70,8 @@ def source_sizes(entries: Iterable[Entry], cache_folder: Path | None = None) -> 
             return Size(*sides) if sides else None
         if entry.kind != "video":
             return _of_images(entry.path)
-        first, frames = videos[entry.path], sum(of.frames for of in map(videos.get, entry.files) if of)
+        sizes = [_probed(file, entry.selection) if entry.selection.indices else videos[file] for file in entry.files]
+        first, frames = sizes[0], sum(of.frames for of in sizes if of)
         return Size(frames, first.height, first.width) if first else None
 
     return {entry.name: size(entry) for entry in entries}
@@ -84,14 +86,14 @@ def _of_images(folder: Path) -> Size | None:
     return Size(len(files), *size) if size else None
 
 
-def _probed(path: Path) -> Size | None:
+def _probed(path: Path, selection: Selection = UNSELECTED) -> Size | None:
     from everypoint.data.video.decoding import tiff  # only needed for video files
     from everypoint.data.video.decoding.ffmpeg import header_of
 
     try:
         if path.suffix.lower() in TIFF_SUFFIXES:
-            pages = tiff.pages_of(path)
-            return Size(len(pages), *pages[0].size)
+            pages = tiff.pages_of(path, selection)
+            return Size(len(pages), *pages[0].size) if pages else None
         stream = header_of(path)
     except (EverypointError, OSError):
         return None

@@ -196,7 +196,8 @@ class Opened:
     def kept(self) -> Kept:
         """What is kept of this video in the cache folder."""
         paths, frames = [self.video.results] if self.video.results else self.video.entry.files, self.video.frames
-        options = frames.model_dump_json(exclude={"clock"} if frames.clock == "auto" else None)
+        unset = {name for name in ("clock", "channel", "plane") if getattr(frames, name) in ("auto", None)}
+        options = frames.model_dump_json(exclude=unset)
         source = [*(part for path in paths for part in identity(Path(path))), options]
         files = [self.video.results / META] if self.video.results else paths  # that describes the content of the frames
         return Kept(

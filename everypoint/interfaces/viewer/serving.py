@@ -20,6 +20,8 @@ def add_page_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--start", type=int, default=0, metavar="N", help="first frame to show, from 0 (default: 0)")
     parser.add_argument("--max-frames", type=int, metavar="N", help="show at most N frames (default: all)")
     parser.add_argument("--clock", default="auto", help="what orders and times photos and joined files (docs/clips.md)")
+    parser.add_argument("--channel", type=int, metavar="N", help="channel of a TIFF stack, from 0 (default: the first)")
+    parser.add_argument("--plane", type=int, metavar="N", help="its focal plane, from 0 (default: the first)")
     parser.add_argument("--port", type=int, default=0, metavar="N", help="port of the page (default: any free one)")
     parser.add_argument("--no-browser", action="store_true", help="only print the address of the page")
     parser.set_defaults(prog=parser.prog)
@@ -27,12 +29,12 @@ def add_page_arguments(parser: argparse.ArgumentParser) -> None:
 
 def shown_frames(arguments: argparse.Namespace) -> FramesOptions | None:
     """Which frames are shown; None: all."""
-    if not arguments.start and arguments.max_frames is None and arguments.clock == "auto":
+    given = {name: getattr(arguments, name) for name in ("start", "max_frames", "clock", "channel", "plane")}
+    if given == dict.fromkeys(given) | {"start": 0, "clock": "auto"}:
         return None
     from everypoint.config.load import checked
     from everypoint.config.sections import FramesOptions
 
-    given = {name: getattr(arguments, name) for name in ("start", "max_frames", "clock")}
     return checked(FramesOptions, given, arguments.prog)
 
 

@@ -91,9 +91,8 @@ def find_videos(path: Path, frames: FramesOptions | None = None) -> list[Video]:
     if frames:
         example = f", such as {shown(videos[0].entry.path)}" if videos[0].entry else ""
         cure = f"press I and O in the page to choose a range, or view the video itself{example}"
-        raise InputError(
-            "--start, --max-frames and --clock do not apply to results", "they have their run's frames", cure
-        )
+        what = "--start, --max-frames, --clock, --channel and --plane do not apply to results"
+        raise InputError(what, "they have their run's frames", cure)
     return videos
 
 
@@ -101,7 +100,8 @@ def _of_results(folder: Path, sources: Mapping[str, RecordedSource]) -> Video:
     source, entry = recorded_source(folder.name, sources), tracked_source(folder, sources)
     if source and entry and source.original:
         problem = f"This copy of the project has no video. It is read from {shown(source.original)}."
-        frames_only = Entry(entry.name, entry.kind, entry.path, entry.key, further=entry.further, clock=entry.clock)
+        reading: dict[str, Any] = {"further": entry.further, "clock": entry.clock, "selection": entry.selection}
+        frames_only = Entry(entry.name, entry.kind, entry.path, entry.key, **reading)
         return Video(folder.name, folder, frames_only, problem=problem)
     if entry:
         return Video(folder.name, folder, entry)
@@ -119,7 +119,7 @@ def joined_video(items: Sequence[str], frames: FramesOptions | None = None) -> V
 
 def _without_results(entry: Entry, frames: FramesOptions | None) -> Video:
     frames = frames or FramesOptions()
-    return Video(entry.name, entry=entry.with_clock(frames.clock), frames=frames)
+    return Video(entry.name, entry=entry.with_options(frames), frames=frames)
 
 
 def with_preset(videos: Sequence[Video], name: str) -> list[Video]:

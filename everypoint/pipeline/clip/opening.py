@@ -77,7 +77,7 @@ def open_footage(video: Video | Entry, fps: float, frames: Mapping[str, Any], ca
         options = options.model_copy(update=selected)
     source: Entry | np.ndarray
     if isinstance(video, (str, os.PathLike, Entry)) or is_recording(video):
-        source = (video if isinstance(video, Entry) else entry_at(video)).with_clock(options.clock)
+        source = (video if isinstance(video, Entry) else entry_at(video)).with_options(options)
         images, meta = _read(source, options, preset)
     else:
         if not 0 < fps < math.inf:
@@ -167,6 +167,7 @@ def _completed(meta: VideoMeta, frames: Any, entry: Entry | None) -> VideoMeta:
 def frames_options(meta: VideoMeta, *, resized: bool = False) -> dict[str, Any]:
     """The options that read the frames of ``meta`` again. Only those that differ from the defaults are named."""
     used: dict[str, Any] = {"start": meta.start, "stride": meta.stride, "max_frames": meta.frames, "clock": meta.clock}
+    used |= {"channel": meta.channel, "plane": meta.plane}
     for sizing in ({}, {"max_side": max(meta.size)}):
         if not resized and meta.size == working_size(*meta.original_size, DEFAULTS.model_copy(update=sizing)):
             return changed(used | sizing)

@@ -59,7 +59,9 @@ def _frames(source: Source, times: np.ndarray, unit: str, *, is_mtrackj: bool) -
             log.warning("%s has no frame numbers; a frame is taken as 1 %s", source.name, shown(unit))
             return times
         interval = f"{1 / rate if fits_rate else step:g} {shown(unit)}"
-        why += f" and has only whole numbers, so a frame may last 1 {shown(unit)}, as by default in ImageJ, or {interval}"
+        why += (
+            f" and has only whole numbers, so a frame may last 1 {shown(unit)}, as by default in ImageJ, or {interval}"
+        )
         cure = f"if they count frames, rename that column to frame; otherwise {cure}"
     elif is_timed:
         log.warning("%s has no frame numbers; a frame is taken as %g %s", source.name, 1 / rate, shown(unit))

@@ -32,7 +32,7 @@ from everypoint.data.video.decoding.pixels import resize_frame, size_text
 from everypoint.data.video.decoding.process import Log
 from everypoint.data.video.decoding.ranges import cached_index, cached_stream, check_listing, in_frames, range_notes
 from everypoint.data.video.decoding.seek import decode_from
-from everypoint.data.video.decoding.stills import STILL_FPS, Stills, is_stills, open_stills
+from everypoint.data.video.decoding.stills import STILL_FPS, Stills, check_selection, is_stills, open_stills
 from everypoint.data.video.memory import SHORTEN, GrowingFrames, check_fits
 from everypoint.data.video.paths import UNREADABLE, shown, source_name
 from everypoint.data.video.sizes import MAX_FRAMES, chosen_frames, working_size
@@ -69,6 +69,7 @@ def stream_frames(
     video that will surely not fit is refused before it is decoded.
     """
     check_listing(entry)
+    check_selection(entry)
     options, mismatches = within_episode(entry, in_frames(entry, options))
     if is_stills(entry):
         stills = open_stills(entry, options)
@@ -94,7 +95,8 @@ def stream_frames(
 
 def read_array(array: np.ndarray, options: FramesOptions, fps: float) -> tuple[np.ndarray, VideoMeta]:
     """The same as :func:`read_frames`, for frames uint8 [T, H, W, 3] RGB in memory. They are copied."""
-    entry = Entry("frames", "images", Path("frames")).with_clock(options.clock)
+    entry = Entry("frames", "images", Path("frames")).with_options(options)
+    check_selection(entry)
     options = in_frames(entry, options, fps)
     chosen = chosen_frames(len(array), options)
     held = GrowingFrames(entry.name)
@@ -189,6 +191,8 @@ def _described(
         warnings=notes,
         picture=seen.bars.picture(original) if seen else None,
         clock=entry.clock,
+        channel=entry.selection.channel,
+        plane=entry.selection.plane,
         title=entry.title,
         repeats=[options.start + t * options.stride for t in repeats],
         converted_rate=is_converted,

@@ -26,7 +26,7 @@ class Layout(NamedTuple):
     files: list[str]  # all that continue its first plane in time, itself included, in that order
     images: int  # that have pages in the file, such as several positions of the stage
     moments: int  # that its XML declares
-    times: dict[int, float]  # the seconds of its first plane by their moment, as far as they are noted
+    times: dict[Plane, dict[int, float]]  # the seconds by their moment, as far as they are noted
 
 
 class _Place(NamedTuple):
@@ -72,7 +72,7 @@ def layout_of(root: ET.Element, name: str, uuid: str, count: int, samples: int) 
     in_time = sorted((place.moment, place.file or name) for place in places if place.plane == first)
     files = list(dict.fromkeys(file for _, file in in_time))
     moments = int(pixels.attrib["SizeT" if int(pixels.attrib["SizeT"]) > 1 else "SizeZ"])
-    return Layout(dict(pages), files, len(images), moments, dict(_times(pixels, first))) if first else None
+    return Layout(dict(pages), files, len(images), moments, _times(pixels)) if first else None
 
 
 def axes_of(pixels: Mapping[str, str], samples: int) -> list[tuple[str, int]]:
@@ -82,14 +82,16 @@ def axes_of(pixels: Mapping[str, str], samples: int) -> list[tuple[str, int]]:
     return [(axis, length) for axis, length in lengths.items() if axis not in "YX" and length > 1]
 
 
-def _times(pixels: ET.Element, plane: Plane) -> Iterator[tuple[int, float]]:
-    """The moments of a plane, each with its attribute DeltaT in seconds."""
+def _times(pixels: ET.Element) -> dict[Plane, dict[int, float]]:
+    """The attribute DeltaT in seconds, by plane and moment."""
+    times: dict[Plane, dict[int, float]] = {}
     for element in pixels.iterfind("{*}Plane[@DeltaT]"):
         with contextlib.suppress(ValueError):
             c, z, t = (int(element.get(f"The{axis}", 0)) for axis in "CZT")
             time = float(element.attrib["DeltaT"]) * (seconds(element.get("DeltaTUnit", "s")) or math.nan)
-            if (c, z) == plane and int(pixels.attrib["SizeT"]) > 1 and math.isfinite(time):
-                yield t, time
+            if int(pixels.attrib["SizeT"]) > 1 and math.isfinite(time):
+                times.setdefault((c, z), {})[t] = time
+    return times
 
 
 def _places(pixels: ET.Element, own: set[tuple[str | None, str]], count: int, samples: int) -> Iterator[_Place]:

@@ -12,6 +12,24 @@ Axes = list[tuple[str, int]]  # tifffile's letter and the length of each axis, f
 
 UNNAMED = "IQ"
 _WORDS = {"C": "channels", "Z": "focal planes"}
+_OPTIONS = {"Z": "frames.plane", "C": "frames.channel"}
+_AXES_CURE = "save it with its axes, such as TYX, or TCYX with channels"
+_UNNAMED_CURE = "if time comes first, set frames.channel or frames.plane for the second axis, or both for TZCYX"
+
+
+class Selection(NamedTuple):
+    """The options ``frames.plane`` and ``frames.channel``, from 0."""
+
+    plane: int | None = None
+    channel: int | None = None
+
+    @property
+    def indices(self) -> dict[str, int]:
+        """The options that are set, by the letters of their axes."""
+        return {letter: index for letter, index in zip("ZC", self, strict=True) if index is not None}
+
+
+UNSELECTED = Selection()
 
 
 class Choice(NamedTuple):
@@ -58,24 +76,49 @@ def length_of(axes: Axes) -> int:
     return math.prod(length for _, length in axes)
 
 
-def choose(axes: Axes, count: int, name: str) -> Choice:
-    """The frames among ``count`` images with these axes: all moments of the first channel and plane.
+def choose(axes: Axes, count: int, name: str, selection: Selection = UNSELECTED) -> Choice:
+    """The frames among ``count`` images with these axes: all moments of the selected or the first channel and plane.
 
     Without an axis of time, an unnamed axis or the focal planes serve as one. Raises :class:`InputError` otherwise.
     """
+    axes, indices = _named(axes, selection), selection.indices
     letters = [letter for letter, _ in axes]
     times = [place for place, letter in enumerate(letters) if letter in ("T" if "T" in letters else UNNAMED)]
     if not times and (not axes or count >= 2 * length_of(axes)):  # each moment was appended with its own description
         axes, times = [("T", 1), *axes], [0]
     if len(times := times or [place for place, letter in enumerate(letters) if letter == "Z"]) != 1:
         why = f"it has {_in_words(axes)}, and states no axis of time"
-        raise InputError(f"{name} cannot be tracked", why, "save it with its axes, such as TYX, or TCYX with channels")
+        raise InputError(f"{name} cannot be tracked", why, f"{_UNNAMED_CURE}; or {_AXES_CURE}" if times else _AXES_CURE)
     (time,) = times
+    if axes[time][0] in indices:
+        why = "it has no axis of time, so its focal planes are its frames"
+        raise InputError(f"{name} cannot be tracked in one plane", why, "unset frames.plane")
+    for letter, index in indices.items():
+        check_index(letter, index, dict(axes).get(letter, 1), name)
+    first = sum(indices.get(letter, 0) * length_of(axes[place + 1 :]) for place, (letter, _) in enumerate(axes))
     stated, step = axes[time][1], length_of(axes[time + 1 :])
-    images = range(0, min(count, stated * step) if time else count, step)  # a recording may outlast its description
-    others = [axis for place, axis in enumerate(axes) if place != time]
-    notes = [f"it has {_in_words(others)}, and only the first is tracked"] if others else []
+    end = min(count, first + stated * step) if time else count  # a recording may outlast its description
+    images, notes = range(first, end, step), []
+    if others := [axis for place, axis in enumerate(axes) if place != time and axis[0] not in indices]:
+        options = " and ".join(_OPTIONS[letter] for letter, _ in others if letter in _OPTIONS)
+        cure = f"; choose with {options}" if options else ""
+        notes = [f"it has {_in_words(others)}, and only the first is tracked{cure}"]
     return Choice(images, notes + missing_notes(len(images), stated))
+
+
+def _named(axes: Axes, selection: Selection) -> Axes:
+    """Give unnamed axes the letters of the selection, in the order TZC, if there is exactly one axis for each."""
+    letters = iter(missing := [letter for letter in ("T", *selection.indices) if letter not in dict(axes)])
+    if not selection.indices or len(missing) != sum(letter in UNNAMED for letter, _ in axes):
+        return axes
+    return [(next(letters) if letter in UNNAMED else letter, length) for letter, length in axes]
+
+
+def check_index(letter: str, index: int, length: int, name: str) -> None:
+    """Raise :class:`InputError` if a selected channel or plane lies beyond its axis."""
+    if index >= length:
+        why = f"the number of its {_WORDS[letter]} is {length}"
+        raise InputError(f"{_OPTIONS[letter]} is {index}, which {name} lacks", why, "count them from 0")
 
 
 def missing_notes(found: int, stated: int) -> list[str]:

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import numpy as np
 
-from everypoint.base.artifacts.folder import sha256_of
+from everypoint.base.artifacts.folder import fingerprint_of, sha256_of
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.cache import cached_per_file
 from everypoint.data.video.decoding import tiff
@@ -57,6 +57,13 @@ class Stills(ABC):
 def is_stills(entry: Entry) -> bool:
     """Whether an entry is stored picture by picture."""
     return entry.kind not in ("video", "tar") or entry.path.suffix.lower() in TIFF_SUFFIXES
+
+
+def check_selection(entry: Entry) -> None:
+    """Raise :class:`InputError` if a channel or a plane is selected in a source that is no TIFF stack."""
+    if entry.selection.indices and not (entry.kind == "video" and is_stills(entry)):
+        why = "frames.channel and frames.plane apply only to TIFF stacks"
+        raise InputError(f"{entry.name} cannot be read", why, "unset them, or set them for the stacks under per_video")
 
 
 def open_stills(entry: Entry, options: FramesOptions) -> Stills:
@@ -143,12 +150,13 @@ class _Images(_Decoded):
 
 class _Pages(_Decoded):
     def __init__(self, entry: Entry, options: FramesOptions) -> None:
-        moments = tiff.moments_of(entry.files)
+        notes = [note for path in entry.files for note in tiff.notes_of(path, entry.selection)]
+        moments = tiff.moments_of(entry.files, entry.selection)
         super().__init__(entry, len(moments), options)
         self._pages = [moments[number][1:] for number in self._chosen]
         self._names = [f"page {number + 1} of {shown(moments[number][1].name)}" for number in self._chosen]
         self.times = [moments[number][0] / STILL_FPS for number in self._chosen]
-        self.notes += dict.fromkeys(note for path in entry.files for note in tiff.notes_of(path))
+        self.notes += dict.fromkeys(notes)
         if entry.further:
             for number, (_, path, _) in enumerate(moments):
                 self.files.setdefault(path, number)
@@ -159,7 +167,8 @@ class _Pages(_Decoded):
         return self._stack(file).read(page, self._names[index])
 
     def source_hash(self) -> str:
-        return files_hash(list(self.files) or [self._entry.path])
+        whole, indices = files_hash(list(self.files) or [self._entry.path]), self._entry.selection.indices
+        return fingerprint_of([whole, indices]) if indices else whole
 
 
 def files_hash(paths: Sequence[Path]) -> str:

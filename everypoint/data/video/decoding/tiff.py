@@ -18,6 +18,7 @@ import numpy as np
 from everypoint.data.video.cache import cached_per_file, stamp_of
 from everypoint.data.video.decoding import ome, stack_axes
 from everypoint.data.video.decoding.pixels import MAX_PIXELS, check_pixels, turned
+from everypoint.data.video.decoding.stack_axes import UNSELECTED, Selection
 from everypoint.data.video.paths import TIFF_SUFFIXES, UNREADABLE, bytes_of, shown
 from everypoint.errors import InputError
 
@@ -194,22 +195,22 @@ def _all_pages(path: Path) -> list[Page]:
         return list(_full_pages(pages)) or [Page(0, size)]
 
 
-def pages_of(path: Path) -> list[Page]:
-    """The pages that follow each other in time, of the first channel and plane. Previews of another size are left out.
+def pages_of(path: Path, selection: Selection = UNSELECTED) -> list[Page]:
+    """The pages that follow each other in time, of one channel and plane. Previews of another size are left out.
 
     Raises :class:`InputError` if the file is damaged, or if it is unknown which of its pages are channels.
     """
-    return [page for _, _, page in moments_of([path])]
+    return [page for _, _, page in moments_of([path], selection)]
 
 
-def moments_of(paths: Sequence[Path]) -> list[tuple[int, Path, Page]]:
+def moments_of(paths: Sequence[Path], selection: Selection = UNSELECTED) -> list[tuple[int, Path, Page]]:
     """The same for the files of one recording: each page with the number of its moment, from 0, and its file."""
     layouts = [_ome_layout(path) for path in paths]
     known = [layout for layout in layouts if layout]
     if len(paths) == len(known) and (len(paths) == 1 or any(len(layout.files) > 1 for layout in known)):
-        plane = min(min(layout.pages) for layout in known)
+        plane, samples = _ome_plane(paths[0], known, selection)
         found = sorted(
-            (moment, path, pages[number])
+            (moment, path, pages[number]._replace(samples=samples))
             for path, layout in zip(paths, known, strict=True)
             for pages in [{page.number: page for page in _all_pages(path)}]
             for moment, number in layout.pages.get(plane, {}).items()
@@ -218,12 +219,32 @@ def moments_of(paths: Sequence[Path]) -> list[tuple[int, Path, Page]]:
         if found and len({moment for moment, _, _ in found}) == len(found):
             return [(moment - found[0][0], path, page) for moment, path, page in found]
     if len(paths) == 1:
-        return [(moment, paths[0], page) for moment, page in enumerate(_by_axes(paths[0])[0])]
-    pages_in_turn = [(path, page) for path in paths for page in pages_of(path)]
+        return [(moment, paths[0], page) for moment, page in enumerate(_by_axes(paths[0], selection)[0])]
+    pages_in_turn = [(path, page) for path in paths for page in pages_of(path, selection)]
     return [(moment, path, page) for moment, (path, page) in enumerate(pages_in_turn)]
 
 
-def times_of(paths: Sequence[Path]) -> list[float] | None:
+def _ome_plane(path: Path, layouts: Sequence[ome.Layout], selection: Selection) -> tuple[ome.Plane, tuple[int, ...]]:
+    """The first plane of these files that fits the selection, and the sample if a colour is selected."""
+    (z, c), samples = _split_colour(path, selection)
+    planes = [plane for of in layouts for plane in of.pages if c in (None, plane[0]) and z in (None, plane[1])]
+    if not planes:
+        why = "it has no page of that channel and plane"
+        raise InputError(f"{shown(path.name)} cannot be tracked", why, "check frames.channel and frames.plane")
+    return min(planes), samples
+
+
+def _split_colour(path: Path, selection: Selection) -> tuple[Selection, tuple[int, ...]]:
+    """The selection among the pages of an OME-TIFF, and among their samples if its only channels are colours."""
+    if selection.channel is None or (header := header_of(path)).samples == 1:
+        return selection, ()
+    if "C" in dict(ome.axes_of(header.fields, header.samples)):
+        return selection, ()
+    stack_axes.check_index("C", selection.channel, header.samples, shown(path.name))
+    return selection._replace(channel=None), (selection.channel,)
+
+
+def times_of(paths: Sequence[Path], selection: Selection = UNSELECTED) -> list[float] | None:
     """The seconds of the frames in these files by the times of their planes in OME-XML; None unless all have one.
 
     The files are stacks, or the single images of one series.
@@ -231,19 +252,20 @@ def times_of(paths: Sequence[Path]) -> list[float] | None:
     layout = _ome_layout(paths[0])
     if not layout or not layout.times or not {path.name for path in paths} <= {*layout.files, paths[0].name}:
         return None
-    first = min(layout.pages[min(layout.pages)])
+    plane, _ = _ome_plane(paths[0], [layout], selection)
+    first, noted = min(layout.pages[plane]), layout.times.get(plane, {})
     if is_stack(paths[0]):
-        moments = [first + moment for moment, _, _ in moments_of(paths)]
+        moments = [first + moment for moment, _, _ in moments_of(paths, selection)]
     else:
-        places = {name: moment for moment, name in zip(sorted(layout.times), layout.files, strict=False)}
+        places = {name: moment for moment, name in zip(sorted(noted), layout.files, strict=False)}
         moments = [places.get(path.name, -1) for path in paths]
-    times = [layout.times[moment] for moment in moments if moment in layout.times]
+    times = [noted[moment] for moment in moments if moment in noted]
     return [round(time - times[0], 9) for time in times] if len(times) == len(moments) and len(set(times)) > 1 else None
 
 
 @cached_per_file(16)
-def _by_axes(path: Path) -> tuple[list[Page], list[str]]:
-    """The first image of each moment by the axes in the header, and warnings about the other images."""
+def _by_axes(path: Path, selection: Selection) -> tuple[list[Page], list[str]]:
+    """The selected image of each moment by the axes in the header, and warnings about the other images."""
     images, header, name, notes = _all_pages(path), header_of(path), shown(path.name), []
     if not header.fields and (other := _metadata_path(path)) != path:
         why = f"its channels are described in {shown(other.name)}, which is missing or unreadable"
@@ -255,18 +277,21 @@ def _by_axes(path: Path) -> tuple[list[Page], list[str]]:
         if len(images) == 1 and first.is_final:  # as ImageJ writes files from 4 GB on, and MetaMorph all
             count = min(stack_axes.length_of(axes), (stored - first.dataoffsets[0]) // first.nbytes, MAX_PAGES)
             images = [images[0]._replace(skipped=skipped) for skipped in range(count)] or images
-        if of_samples == "C":
-            images = [image._replace(samples=(0, 1, 2) if first.photometric == _RGB else (0,)) for image in images]
-        elif of_samples != "S":  # tifffile stores an axis of three or four images like colours
-            axes, samples = [*axes, (of_samples, first.samplesperpixel)], range(first.samplesperpixel)
+        selects_colour = selection.channel is not None and first.samplesperpixel > 1 and "C" not in dict(axes)
+        if selects_colour or of_samples not in "CS":  # tifffile stores an axis of three or four images like colours
+            axes, samples = [*axes, (of_samples.replace("S", "C"), first.samplesperpixel)], range(first.samplesperpixel)
             images = [image._replace(samples=(sample,)) for image in images for sample in samples]
+        elif of_samples == "C":
+            images = [image._replace(samples=(0, 1, 2) if first.photometric == _RGB else (0,)) for image in images]
         elif _has_alpha(first):
             notes.append("its fourth channel is declared as transparency, so its frames are shown over black")
-    if [letter for letter, _ in axes] == ["C"] and header.ome:  # so tifffile calls an unnamed axis
+    if (
+        [letter for letter, _ in axes] == ["C"] and header.ome and selection.channel is None
+    ):  # so tifffile calls an unnamed axis
         axes, notes = [], ["its OME-XML has channels but no moments, so each channel counts as a frame"]
     if ".ome." in name.lower() and not header.fields:
         notes.append("its OME-XML is missing or damaged, so each page counts as a frame, even of another channel")
-    chosen = stack_axes.choose(axes, len(images), name)
+    chosen = stack_axes.choose(axes, len(images), name, selection)
     return [images[index] for index in chosen.images], notes + chosen.notes
 
 
@@ -278,20 +303,23 @@ def files_of_series(path: Path) -> list[str]:
     return []
 
 
-def notes_of(path: Path) -> list[str]:
+def notes_of(path: Path, selection: Selection = UNSELECTED) -> list[str]:
     """Warnings about the images of a file that are not tracked, or that are missing."""
     if layout := _ome_layout(path):
         header = header_of(path)
         axes = ome.axes_of(header.fields, header.samples)
-        notes = stack_axes.choose(axes, stack_axes.length_of(axes), shown(path.name)).notes if axes else []
-        notes += stack_axes.missing_notes(len(pages_of(path)), layout.moments if len(layout.files) == 1 else 0)
+        of_pages, _ = _split_colour(path, selection)
+        notes = stack_axes.choose(axes, stack_axes.length_of(axes), shown(path.name), of_pages).notes if axes else []
+        notes += stack_axes.missing_notes(
+            len(pages_of(path, selection)), layout.moments if len(layout.files) == 1 else 0
+        )
         note = "images, such as positions of the stage, and only the first is tracked; save each in a file of its own"
         notes += [f"it has {layout.images} {note}"] if layout.images > 1 else []
     else:
-        notes = _by_axes(path)[1]
+        notes = _by_axes(path, selection)[1]
     if any("incomplete" in note for note in notes) or not _is_cut_off(path):
         return notes
-    return [*notes, f"the file is incomplete; its first {len(pages_of(path))} frames are used"]
+    return [*notes, f"the file is incomplete; its first {len(pages_of(path, selection))} frames are used"]
 
 
 def _is_cut_off(path: Path) -> bool:

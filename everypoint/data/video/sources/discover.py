@@ -12,7 +12,9 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
+from everypoint.config.sections import FramesOptions
 from everypoint.config.sources import ContainerOptions
+from everypoint.data.video.decoding.stack_axes import UNSELECTED, Selection
 from everypoint.data.video.decoding.tiff import is_stack
 from everypoint.data.video.paths import VIDEO_SUFFIXES, is_image_name, shown
 from everypoint.data.video.sources import badja
@@ -58,6 +60,7 @@ class Entry:
     listing: Listing = field(default=UNLISTED, repr=False, hash=False)
     further: tuple[Path, ...] = field(default=(), repr=False)  # the files that continue ``path``
     clock: str = field(default="auto", repr=False)  # the option frames.clock
+    selection: Selection = field(default=UNSELECTED, repr=False)  # the channel and the plane of a stack
     title: str = field(default="", repr=False, compare=False)  # what it is called, if that is not in ASCII
 
     @property
@@ -68,6 +71,11 @@ class Entry:
     def with_clock(self, clock: str) -> Entry:
         """The entry that is read with this value of ``frames.clock``, unless that is the default."""
         return self if clock == "auto" else replace(self, clock=clock)
+
+    def with_options(self, options: FramesOptions) -> Entry:
+        """The entry that is read with the clock, the channel and the plane of these options, where they are set."""
+        entry, selection = self.with_clock(options.clock), Selection(options.plane, options.channel)
+        return entry if selection == UNSELECTED else replace(entry, selection=selection)
 
     @property
     def is_annotated(self) -> bool:
@@ -95,14 +103,18 @@ class Entry:
         """The entry as plain JSON values."""
         values = {name: str(value) for name, value in vars(self).items() if value is not None and name != "listing"}
         values["further"] = json.dumps(list(map(str, self.further)))
+        del values["selection"]
+        if self.selection != UNSELECTED:
+            values["selection"] = json.dumps(self.selection)
         return values if self.listing == UNLISTED else {**values, "listing": json.dumps(self.listing)}
 
     @classmethod
     def from_json(cls, values: Mapping[str, Any]) -> Entry:
         """The reverse of :meth:`to_json`."""
-        texts = "name", "kind", "key", "listing", "further", "clock", "title"
+        texts = "name", "kind", "key", "listing", "further", "clock", "selection", "title"
         fields: dict[str, Any] = {name: value if name in texts else Path(value) for name, value in values.items()}
         fields["further"] = tuple(map(Path, json.loads(values.get("further", "[]"))))
+        fields["selection"] = Selection(*json.loads(values.get("selection", "[]")))
         return cls(**fields | {"listing": Listing(*json.loads(values.get("listing", "[]")))})
 
 

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any, TypeGuard, cast
 
 from everypoint.config.reading.addresses import refuse_address
+from everypoint.data.video.decoding.stack_axes import Selection
 from everypoint.data.video.sources.beside import Beside
 from everypoint.data.video.sources.discover import Entry, only_entry
 from everypoint.data.video.sources.names import safe_name
@@ -64,7 +65,8 @@ def entry_at(video: str | os.PathLike[str] | Paths) -> Entry:
 
 
 def as_recorded(entry: Entry, recorded: Mapping[str, Any]) -> Entry:
-    """The entry with the further files and the clock that the ``meta`` of its tracks or frames names."""
+    """The entry with the further files, clock, channel and plane that the ``meta`` of its tracks or frames names."""
     files = recorded.get("files", ())[1:]
     further = entry.further or tuple(Path(os.path.normpath(entry.path.parent / name)) for name in files)
-    return replace(entry, further=further, clock=recorded.get("clock", entry.clock))
+    selection = Selection(*(recorded.get(name, own) for name, own in entry.selection._asdict().items()))
+    return replace(entry, further=further, clock=recorded.get("clock", entry.clock), selection=selection)

@@ -23,7 +23,7 @@ class Playback(Source):
     """A video at its own size and pace. After its first frame, it advances only while ``playing`` is set."""
 
     def __init__(self, path: Path, options: FramesOptions, *, loop: bool = False) -> None:
-        self.entry = only_entry(path).with_clock(options.clock)
+        self.entry = only_entry(path).with_options(options)
         self._options = options.model_copy(update={"max_side": None})
         reader = Reader(self.entry, self._options, CACHE_MB)
         self._unread: Reader | None = reader

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from everypoint.config.load import parse_config
+from everypoint.config.load import parse_config, part
 from everypoint.config.sources import ListOptions
 from everypoint.config.user import Config, VideoOptions
 from everypoint.data.video.decoding.tiff import is_stack
@@ -61,9 +61,10 @@ def with_ranges(config: Config, entries: Sequence[Entry]) -> Config:
 
 
 def with_clocks(config: Config, entries: Sequence[Entry]) -> list[Entry]:
-    """The entries with the option ``frames.clock`` that applies to each."""
-    own = (config.changes_of("frames", entry.name, entry.name).get("clock", config.frames.clock) for entry in entries)
-    return list(map(Entry.with_clock, entries, own))
+    """The entries with the options ``frames.clock``, ``frames.channel`` and ``frames.plane`` that apply to each."""
+    changes = (config.changes_of("frames", entry.name, entry.name) for entry in entries)
+    options = (part(config, "frames", own, "per_video") for own in changes)
+    return list(map(Entry.with_options, entries, options))
 
 
 def list_clips(videos: str | os.PathLike[str], **options: Any) -> list[ListedClip]:

@@ -116,3 +116,16 @@ def test_shared_flows_are_computed_in_the_largest_batches():
         plan = make_plan({"methods": methods, "overrides": overrides}, "c")
         (flow,) = (step for step in plan.video("a").steps.values() if step.stage.name == "flow")
         assert flow.options.batch == 8
+
+
+def test_a_channel_enters_the_key_of_the_frames_only_if_it_is_set():
+    configs = (
+        {},
+        {"frames": {"channel": None}},
+        {"frames": {"channel": 1}},
+        {"per_video": {"a": {"frames": {"channel": 1}}}},
+    )
+    plans = [make_plan(config, "c") for config in configs]
+    unset, null, for_all, for_one = (dict(keys_of(plan))["frames"] for plan in plans)
+    assert unset == null != for_all == for_one
+    assert [plan.videos.entries["a"].selection.channel for plan in plans] == [None, None, 1, 1]

@@ -54,6 +54,7 @@ def test_each_file_gives_the_first_channel_and_all_join_in_the_order_of_time(tmp
     assert f"--join {' '.join(map(str, files))}`" in caplog.text
     levels, meta = read(joined_entry(files))
     assert (levels, meta.timestamps, meta.file_starts) == (list(range(0, 80, 10)), list(range(0, 16, 2)), [0, 3, 6])
+    assert read(joined_entry(files).with_options(FramesOptions(channel=1)))[0] == list(range(1, 80, 10))
     assert read(joined_entry(files[::2]))[1].timestamps == [0, 2, 4, 12, 14]
 
 

@@ -7,11 +7,14 @@ import numpy as np
 import pytest
 import tifffile
 
+import everypoint
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.decoding.decode import read_frames
 from everypoint.data.video.decoding.images import levels_of
+from everypoint.data.video.lazy import LazyFrames
 from everypoint.data.video.sizes import Size, source_sizes
-from everypoint.data.video.sources.discover import only_entry
+from everypoint.data.video.sources.discover import Entry, only_entry
+from everypoint.data.video.sources.recording import as_recorded
 from everypoint.errors import InputError
 from tests.unit.data.video.clips import encode, pattern
 
@@ -27,8 +30,9 @@ WRITERS = {
 }
 
 
-def read(path):
-    frames, meta = read_frames(only_entry(path), FramesOptions(on_cut="ignore"))
+def read(path, **chosen):
+    options = FramesOptions(on_cut="ignore", **chosen)
+    frames, meta = read_frames(only_entry(path).with_options(options), options)
     return frames, " ".join(meta.warnings)
 
 
@@ -52,6 +56,68 @@ def test_frames_are_the_moments_of_the_first_channel_and_plane(tmp_path, writer)
         assert source_sizes([only_entry(path)]) == {str(number): Size(len(expected), 16, 20)}
 
 
+@pytest.mark.slow_repeats
+@pytest.mark.parametrize("writer", WRITERS)
+def test_options_choose_the_channel_and_the_plane(tmp_path, writer):
+    shapes = [("TCYX", 6, 2), ("TCYX", 5, 3), ("TCYX", 5, 4), ("TZYX", 5, 4), ("TZCYX", 2, 5, 2), ("ZCYX", 5, 2)]
+    shapes += [] if "imagej" in WRITERS[writer] else [("CTYX", 2, 6), ("CTYX", 2, 4), ("CZTYX", 2, 2, 5)]
+    for number, (axes, *shape) in enumerate(shapes):
+        path, stack = tmp_path / f"{number}.tif", noise(*shape, 16, 20)
+        tifffile.imwrite(path, stack, metadata={"axes": axes}, **WRITERS[writer])
+        last = {axis: length - 1 for axis, length in zip(axes, shape, strict=False) if axis == "C" or "T" in axes}
+        expected = stack[tuple(last[axis] if axis in "ZC" and axis in last else slice(None) for axis in axes)]
+        frames, warning = read(path, channel=last.get("C"), plane=last.get("Z"))
+        np.testing.assert_array_equal(frames, np.stack([expected] * 3, -1), axes)
+        assert not warning
+
+
+@pytest.mark.parametrize("options", [{}, {"metadata": None}, {"ome": True, "metadata": {"axes": "TYXS"}}])
+def test_a_channel_of_a_stack_in_colour_is_one_colour(tmp_path, options):
+    tifffile.imwrite(path := tmp_path / "a.tif", stack := noise(5, 16, 20, 3), **options)
+    np.testing.assert_array_equal(read(path, channel=1)[0], stack[..., [1, 1, 1]])
+    with pytest.raises(InputError, match="frames.channel is 3, which a.tif lacks"):
+        read(path, channel=3)
+
+
+@pytest.mark.parametrize(
+    ("shape", "chosen"), [((6, 2), {"channel": 1}), ((6, 5), {"plane": 4}), ((2, 5, 2), {"plane": 3, "channel": 1})]
+)
+def test_options_name_the_unnamed_axes_after_time(tmp_path, shape, chosen):
+    tifffile.imwrite(path := tmp_path / "a.tif", stack := noise(*shape, 16, 20))
+    np.testing.assert_array_equal(read(path, **chosen)[0][..., 0], stack[:, *chosen.values()])
+    assert source_sizes([only_entry(path).with_options(FramesOptions(**chosen))]) == {"a": Size(shape[0], 16, 20)}
+
+
+@pytest.mark.parametrize("writer", ["tifffile", "OME"])
+def test_a_choice_that_a_stack_cannot_honour_is_refused(tmp_path, writer):
+    tifffile.imwrite(path := tmp_path / "a.tif", noise(5, 2, 16, 20), metadata={"axes": "ZCYX"}, **WRITERS[writer])
+    assert "2 channels, and only the first is tracked; choose with frames.channel" in read(path)[1]
+    with pytest.raises(InputError, match="frames.channel is 2, which a.tif lacks: the number of its channels is 2"):
+        read(path, channel=2)
+    with pytest.raises(InputError, match="its focal planes are its frames.*unset frames.plane"):
+        read(path, plane=0)
+
+
+def test_other_sources_have_no_channels_to_choose(tmp_path):
+    for t, image in enumerate(pattern(3)):
+        tifffile.imwrite(tmp_path / f"{t}.tif", image)
+    for video in (tmp_path, pattern(3)):
+        with pytest.raises(InputError, match="apply only to TIFF stacks"):
+            everypoint.open_clip(video, "draft", channel=1)
+
+
+def test_a_channel_has_its_own_times_and_is_read_again_from_its_record(tmp_path):
+    planes = {"DeltaT": [0, 1, 10, 13, 20, 21]}
+    stack, path = noise(3, 2, 16, 20), tmp_path / "a.ome.tif"
+    tifffile.imwrite(path, stack, metadata={"axes": "TCYX", "Plane": planes})
+    first, second = (everypoint.open_clip(path, "draft", on_cut="ignore", channel=of).meta for of in (None, 1))
+    assert (first.timestamps, second.timestamps) == ([0, 10, 20], [0, 12, 20])
+    assert first.source_hash != second.source_hash
+    assert "channel" not in first.as_json() | first.for_tracks
+    entry = Entry.from_json(as_recorded(only_entry(path), second.for_tracks).to_json())
+    np.testing.assert_array_equal(LazyFrames(entry, second)[2][..., 0], stack[2, 1])
+
+
 @pytest.mark.parametrize(("axes", "shape"), [("YX", ()), ("CYX", (2,)), ("ZYX", (5,)), ("TYX", (2,))])
 def test_moments_may_be_appended_one_by_one(tmp_path, axes, shape):
     parts = noise(6, *shape, 16, 20)
@@ -73,7 +139,7 @@ def test_scanimage_interleaves_its_channels(tmp_path):
 @pytest.mark.parametrize(
     ("metadata", "shape", "cause"),
     [
-        ({}, (6, 2, 16, 20), "unnamed axis, and states no axis of time"),
+        ({}, (6, 2, 16, 20), "unnamed axis, and states no axis of time.*set frames.channel or frames.plane"),
         ({"axes": "CYX"}, (5, 16, 20), "5 channels, and states no axis of time"),
         ({"axes": "TYXC"}, (6, 16, 20, 2), "its axes are TYXC"),
     ],
