@@ -68,6 +68,10 @@ frames:
   end_time: null
   # What gives photos their order and times, and joined files their gaps (docs/clips.md).
   clock: auto
+  # The channel of a TIFF stack to track, from 0. null: the first, or all three colours.
+  channel: null
+  # The focal plane of a TIFF stack to track, from 0. null: the first.
+  plane: null
   # Shrink frames whose longer side has more pixels than this. null: never.
   max_side: 854
   # Exact frame size [height, width] instead, such as [256, 256] as in TAP-Vid's paper. Trackers then

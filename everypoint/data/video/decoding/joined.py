@@ -78,15 +78,17 @@ def _chapter(path: Path) -> Chapter:
 
 def may_overlap(entry: Entry) -> bool:
     """Whether the headers and names of joined videos suggest that one repeats the last frames of another."""
+    return any(-gap.seconds * fps > MAX_ROUNDING_FRAMES for gap, fps in gaps_by_headers(entry))
+
+
+def gaps_by_headers(entry: Entry) -> Iterator[tuple[Gap, float]]:
+    """The gaps between joined videos by their headers and names, each with the rate of the file before it."""
     with contextlib.suppress(InputError):  # TIFF files, or a video whose job explains the error
         for before, after in itertools.pairwise(map(_cached_header, entry.files)):
             seconds = before.duration or 0
             if before.container == "matroska/webm":  # its duration includes the time before its start
                 seconds -= before.start
-            overlap_frames = -gap_between(before, after, seconds, entry.clock).seconds * (before.fps or STILL_FPS)
-            if overlap_frames > MAX_ROUNDING_FRAMES:
-                return True
-    return False
+            yield gap_between(before, after, seconds, entry.clock), before.fps or STILL_FPS
 
 
 def _repeated(last: Chapter, chapter: Chapter, gap: Gap) -> int:

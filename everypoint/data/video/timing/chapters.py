@@ -18,7 +18,6 @@ from everypoint.data.video.timing.name_clocks import clock_in, likely_order
 from everypoint.errors import InputError, some
 
 MAX_FILES = 10_000  # of one recording
-FULL_BYTES = 3_400_000_000  # from which a camera may have ended a file: near 4 GB on FAT32, and later on exFAT
 RECORDINGS_SHOWN = 3
 _CHAPTERS = (
     re.compile(r"(?P<camera>G[HX])(?P<chapter>\d\d)(?P<take>\d{4})", re.IGNORECASE),  # GoPro from HERO6 on
@@ -26,7 +25,6 @@ _CHAPTERS = (
     re.compile(r"(?P<camera>G)(?:OPR|P(?P<chapter>\d\d))(?P<take>\d{4})", re.IGNORECASE),  # earlier ones
     re.compile(r"(?P<camera>DJI)_(?P<take>\d{4})_(?P<chapter>\d{3})", re.IGNORECASE),  # Osmo Action
 )
-_DRONE = re.compile(r"DJI_(?:\d{14}_)?(\d{4})(_[A-Z])?", re.IGNORECASE)  # whose chapters look like separate videos
 
 logger = logging.getLogger(__name__)
 
@@ -98,7 +96,7 @@ def advise_joining(videos: Iterable[Path]) -> None:
         if path.suffix.lower() in TIFF_SUFFIXES:
             files = tuple(path.with_name(name) for name in tiff.files_of_series(path))
         else:
-            files = siblings(path.parent).get(path, ()) if chapter_of(path) or _DRONE.fullmatch(path.stem) else ()
+            files = siblings(path.parent).get(path, ()) if chapter_of(path) else ()
         if len(files) > 1:
             recordings[files] = None
     for files in list(recordings)[:RECORDINGS_SHOWN]:
@@ -115,15 +113,7 @@ def advise_joining(videos: Iterable[Path]) -> None:
 def _recordings_in(folder: Path) -> dict[Path, tuple[Path, ...]]:
     """For each chapter in a folder, all chapters of its recording."""
     groups: dict[str, list[Path]] = collections.defaultdict(list)
-    continued: dict[tuple[int, str], str] = {}  # the group of a full file, by the number and lens of its successor
     for file in (folder / name for name in sorted(names_in(folder))):
-        if file.suffix.lower() not in VIDEO_SUFFIXES:
-            continue
-        if chapter := chapter_of(file):
+        if file.suffix.lower() in VIDEO_SUFFIXES and (chapter := chapter_of(file)):
             groups[chapter[0]].append(file)
-        elif (match := _DRONE.fullmatch(file.stem)) and file.is_file():
-            group = continued.get((int(match[1]), match[2]), file.name)
-            groups[group].append(file)
-            if file.stat().st_size >= FULL_BYTES:
-                continued[int(match[1]) + 1, match[2]] = group
     return {file: files for files in (tuple(in_sequence(group)) for group in groups.values()) for file in files}

@@ -1,6 +1,6 @@
 """The dates and clock times in the names of files, as cameras, phones and scripts write them.
 
-Only a date with its year, or a Unix time, states a time. Other digits may be counters, so ``frames.clock`` must decide.
+Only a date with its year, or a Unix time with a fraction, states a time. For other digits, ``frames.clock`` decides.
 """
 
 from __future__ import annotations
@@ -25,12 +25,14 @@ _TIME = (
     rf"(?:[-_.:m分 ]?(?P<second>\d\d){_FRACTION})?)(?:[\s_]?(?P<half>[ap])m(?![a-z]))?"
 )
 _AND_TIME = rf"(?:(?:[d日]?[-_ t]{{0,3}}|[_ ](?:at|um)[_ ]){_TIME})"
+_NOT_UNIX = r"(?!1[3-9]\d{8}(?:\d{3})*(?!\d))"  # 1520600400000 is not 1 May 2060
 _DATES = (  # the first that fits all names counts
     rf"{_YEAR}(?:[-_.]|(?=\d{{4}}))(?P<month>\d\d)[-_.]?(?P<day>\d\d){_AND_TIME}?",
     rf"{_YEAR}[-_. y年]{_MONTH}[-_. m月](?P<day>\d\d?){_AND_TIME}?",
     rf"(?P<month>{'|'.join(_MONTHS)})[-_. ]?(?P<day>\d\d?),?[-_. ]{_YEAR}{_AND_TIME}?",
-    rf"(?P<year_last>)(?=\d{{8}}|\d\d?\D)(?P<day>\d\d?)[-_. ]?{_MONTH}[-_. ]?{_YEAR}{_AND_TIME}?",
-    rf"(?P<short>)(?P<day>\d\d)[-_.]?(?P<month>\d\d)[-_.]?(?P<year>\d\d)[-_ t]?(?=\d{{6}}|(?:\d\d\D){{2}}){_TIME}",
+    rf"(?P<year_last>){_NOT_UNIX}(?=\d{{8}}|\d\d?\D)(?P<day>\d\d?)[-_. ]?{_MONTH}[-_. ]?{_YEAR}{_AND_TIME}?",
+    rf"(?P<short>){_NOT_UNIX}(?P<day>\d\d)[-_.]?(?P<month>\d\d)[-_.]?(?P<year>\d\d)"
+    rf"[-_ t]?(?=\d{{6}}|(?:\d\d\D){{2}}){_TIME}",
 )
 _YEARLESS = rf"(?P<year_last>)(?P<day>\d\d)[-_. ]?(?P<month>\d\d|{'|'.join(_MONTHS)}){_AND_TIME}"
 _NAMED_MONTH = rf"(?<![a-z])(?P<month>{'|'.join(_MONTHS)})[-_. ]?(?P<day>\d\d?){_AND_TIME}?"
@@ -65,9 +67,7 @@ def clock_in(stems: Sequence[str], option: str = "auto") -> Clock | None:
         if (matches := _matches(pattern, stems)) and (clock := _dated(matches, option)):
             return clock if is_told or not _may_count(matches) else None
     if matches := _matches(_UNIX, stems):
-        whole = [int(match["whole"]) for match in matches]
-        may_count = not matches[0]["fraction"] and set(np.diff(sorted(whole))) == {1}
-        return _clock(matches, whole, 1) if is_told or not may_count else None
+        return _unix(matches, is_told=is_told)
     for pattern in (_NAMED_MONTH, f"{_YEARLESS}?" if option in _ORDERS else _YEARLESS) if is_told else ():
         if (matches := _matches(pattern, stems)) and (clock := _dated(matches, option)):
             return clock
@@ -104,8 +104,20 @@ def _matches(pattern: str, stems: Sequence[str]) -> list[re.Match[str]]:
     return firsts if len({match[0] for match in firsts}) > 1 else [matches[-1] for matches in found]
 
 
+def _unix(matches: list[re.Match[str]], *, is_told: bool) -> Clock | None:
+    """The clock of Unix times; None for consecutive numbers. Ten digits alone may be an id, so they get a doubt."""
+    clock = _clock(matches, [int(match["whole"]) for match in matches], 1)
+    if is_told or matches[0]["point"] == ".":
+        return clock
+    numbers = sorted(int(re.sub(r"\D", "", match[0])) for match in matches)
+    if {late - early for early, late in itertools.pairwise(numbers)} == {1}:
+        return None
+    doubt = f"{matches[0]['whole']} in its names may be a Unix time or a number; set frames.clock to names or to none"
+    return clock if clock.resolution < 1 else clock._replace(doubt=doubt)
+
+
 def _dated(matches: list[re.Match[str]], option: str) -> Clock | None:
-    """The clock of names with dates. Of several possible orders of their numbers, the shortest recording wins."""
+    """The clock of names with dates. Readings that differ get a doubt, and the shortest one orders the files."""
     groups, orders = matches[0].groupdict(), list(_ORDERS)
     if "short" not in groups:
         orders = orders[1:] if "year_last" in groups and groups["month"].isdigit() else ["day-month"]
@@ -114,7 +126,7 @@ def _dated(matches: list[re.Match[str]], option: str) -> Clock | None:
     clock = min(readings.values(), key=lambda reading: max(reading.seconds), default=None)
     if clock is None or all(other.seconds == clock.seconds for other in readings.values()):
         return clock
-    if np.diff(sorted(clock.seconds)).max() < DAY_SECONDS:  # the others would need a pause of days
+    if option == "names" and np.diff(sorted(clock.seconds)).max() < DAY_SECONDS:  # the others need a pause of days
         return clock
     doubt = f"dates such as {matches[0][0]} have several readings"
     return clock._replace(doubt=f"{doubt}; set frames.clock to {' or '.join(readings)}")

@@ -7,6 +7,8 @@ lack the noise that the camera gives each new picture.
 
 from __future__ import annotations
 
+import itertools
+
 import cv2
 import numpy as np
 
@@ -119,7 +121,12 @@ def place_of(head: list[np.ndarray], tail: list[np.ndarray]) -> int | None:
     """The index from which the thumbnails of ``tail`` are those of ``head``; None unless one place is clearly best."""
     differences = [np.mean([cv2.norm(*pair) for pair in zip(head, tail[t:], strict=False)]) for t in range(len(tail))]
     best = int(np.argmin(differences)) if differences else 0
-    return best if len(tail) > 1 and differences[best] < MAX_MATCH_SHARE * np.median(differences) else None
+    if len(tail) < 2 or differences[best] >= MAX_MATCH_SHARE * np.median(differences):
+        return None
+    # Without any overlap, the last frames are still the most similar. But they differ by a whole step of the motion.
+    steps = [cv2.norm(*pair) for pair in itertools.pairwise(head)]
+    is_near_end = len(tail) - best < len(head)
+    return None if is_near_end and differences[best] >= MAX_MATCH_SHARE * np.median(steps) else best
 
 
 def thumbnail(frame: np.ndarray) -> np.ndarray:

@@ -24,14 +24,24 @@ _MATROSKA_CROP, _MATROSKA_CLUSTER = re.compile(rb"\x54[\xaa\xbb\xcc\xdd]"), b"\x
 
 
 def was_misread(entry: Entry) -> bool:
-    """Whether a video is cropped, a stack has channels, or photos may have another order."""
+    """Whether a video is cropped, a stack has channels, joined files may have lost a frame, or photos may have another order."""
     with contextlib.suppress(InputError, OSError):  # its job explains the error
         if entry.kind == "images" and (files := image_files(entry.path)):
             is_tiff = files[0].suffix.lower() in TIFF_SUFFIXES
             return _may_be_reordered([file.stem for file in files]) or (is_tiff and _has_channels(files[0]))
+        if entry.further and _may_have_lost_frames(entry):
+            return True
         if entry.kind == "video":
             return any(map(_has_channels if entry.path.suffix.lower() in TIFF_SUFFIXES else _is_cropped, entry.files))
     return False
+
+
+def _may_have_lost_frames(entry: Entry) -> bool:
+    """Whether a clock of whole seconds suggests an overlap that may be none. A last frame was then dropped."""
+    from everypoint.data.video.decoding.joined import gaps_by_headers
+
+    gaps = gaps_by_headers(entry)
+    return any(gap.slack > 1 and -gap.slack - 1 / fps <= gap.seconds < -0.5 / fps for gap, fps in gaps)
 
 
 def _may_be_reordered(stems: list[str]) -> bool:

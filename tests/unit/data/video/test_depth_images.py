@@ -54,7 +54,6 @@ def test_the_original_of_a_preview_stays_the_video(preview, tmp_path):
         ("rgb_{}.jpg", "d_{}.png", DEEP),
         ("rgb/{}.png", "depth/{}.png", DEEP),  # TUM RGB-D
         ("color/{}.jpg", "aligned_depth_to_color/{}.png", DEEP),
-        ("images/seq/{}.jpg", "priors/seq/{}.png", DEEP),
         ("JPEGImages/480p/bear/{}.jpg", "depth_anything/480p/bear/{}.png", GREY),
         ("clip/{}.jpg", "clip_disp/{}.png", GREY),
         ("clip/{}.jpg", "depths/clip/{}.png", COLOUR),
@@ -81,6 +80,9 @@ def test_the_files_beside_a_folder_belong_to_its_colours(tmp_path, caplog):
     [
         ("dog/{}.jpg", "cells/{}.png"),
         ("rgb/{}.jpg", "thermal/{}.png"),
+        ("images/{}.jpg", "gfp/{}.png"),
+        ("rgb/{}.jpg", "dispersion/{}.png"),
+        ("dive/{}.jpg", "shallow_depth/{}.png"),
         ("rgb_{}.jpg", "ir_{}.png"),
         ("a/{}.jpg", "depth_10m/{}.png"),
     ],

@@ -117,6 +117,8 @@ def test_series_side_by_side(pattern, kinds, labels):
         [f"12_{m:02d}_{s:02d}" for m in range(3) for s in range(60)],
         [f"12h{m:02d}m{s:02d}s" for m in range(3) for s in range(60)],
         [f"clip_{s}_{frame:02d}" for s in range(10) for frame in range(25)],
+        [f"clip_{s}_{frame}" for s in range(12) for frame in range(10)],  # too many last digits for cameras
+        [f"steps{s}_{frame:02d}" for s in range(10) for frame in range(12)],  # s1 would be a stage position
         [f"frame_{t}_{t * 33}ms" for t in range(12)],
         [f"t_{t / 2}" for t in range(12)],
         [f"{'ab'[t // 6]}_{t}" for t in range(12)],  # the second goes on where the first ends

@@ -49,3 +49,8 @@ def test_videos_about_masks_stay_videos(tmp_path):
     files(layout(tmp_path / "a", "party", "masks.mp4"), "party_masks/other.png")
     assert [entry.mask for entry in discover(tmp_path / "a")] == [None] * 3
     assert only_entry(layout(tmp_path / "b", "masks")).name == "masks"
+
+
+@pytest.mark.parametrize("other", ["face_masks", "masked", "unmasked/party", "party_masquerade"])
+def test_a_folder_whose_name_only_resembles_that_of_masks_stays_a_video(tmp_path, other):
+    assert [entry.mask for entry in discover(layout(tmp_path, "party", other))] == [None, None]

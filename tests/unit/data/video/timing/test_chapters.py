@@ -24,6 +24,7 @@ from everypoint.data.video.timing.chapters import recording_files
 from everypoint.errors import InputError
 from everypoint.interfaces.viewer.frames import open_frames
 from everypoint.interfaces.viewer.videos import joined_video
+from everypoint.pipeline.stages.framework.misread import was_misread
 from tests.unit.data.video.clips import LOSSLESS, encode, pattern, run
 from tests.unit.trackers.live.scenes import sliding
 
@@ -92,13 +93,11 @@ def test_what_cannot_be_joined_is_refused(tmp_path, items, says):
 
 def test_chapters_stay_separate_videos_and_get_advice(tmp_path, caplog, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    names = "GX010042.MP4", "GX020042.MP4", "GX010043.MP4", "DJI_0001.MP4", "DJI_0002.MP4", "DJI_0003.MP4"
+    names = "GX010042.MP4", "GX020042.MP4", "GX010043.MP4", "DJI_0001_001.MP4", "DJI_0001_002.MP4", "DJI_0002_001.MP4"
     touched(tmp_path, *names)
-    monkeypatch.setattr("everypoint.data.video.timing.chapters.FULL_BYTES", 9)
-    os.truncate("DJI_0002.MP4", 10)
     assert len(discover(Path())) == 6
     advice = [message.partition("`--join ")[2].partition("`")[0] for message in caplog.messages]
-    assert advice == ["DJI_0002.MP4 DJI_0003.MP4", "GX010042.MP4 GX020042.MP4"]
+    assert advice == ["DJI_0001_001.MP4 DJI_0001_002.MP4", "GX010042.MP4 GX020042.MP4"]
 
 
 @pytest.mark.slow_repeats
@@ -172,7 +171,7 @@ def test_a_gap_between_files_stays_in_the_times(tmp_path, names, created, gap, s
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("overlap", [3, 10, 20])
+@pytest.mark.parametrize("overlap", [1, 3, 10, 20])
 def test_frames_that_the_next_file_repeats_count_once(tmp_path, overlap):
     frames = sliding(80, 1)[:, :96, :128]
     files = [
@@ -183,7 +182,7 @@ def test_frames_that_the_next_file_repeats_count_once(tmp_path, overlap):
     assert np.abs(found.astype(int) - frames).mean(axis=(1, 2, 3)).max() < 8  # H.264 is lossy
     np.testing.assert_allclose(meta.timestamps, np.arange(80) / 10)
     assert (meta.file_starts, meta.warnings) == ([0, 40], [])
-    assert may_overlap(entry)  # so models of all its frames are fitted again
+    assert may_overlap(entry) == (overlap > 2)  # so models of all its frames are fitted again
     assert not may_overlap(entry.with_clock("none"))
     np.testing.assert_array_equal(LazyFrames(entry, meta)[39:42], found[39:42])
 
@@ -195,11 +194,28 @@ def test_an_overlap_that_the_pictures_do_not_show_is_refused(tmp_path):
         read(joined_entry(files))
 
 
-def test_looping_videos_and_large_files_get_advice(tmp_path, caplog):
-    files = touched(tmp_path, "GHAA0001.MP4", "GHAA0002.MP4", "DJI_0001.MP4", "DJI_0002.MP4")
-    os.truncate(files[2], 17_180_000_000)
+def test_looping_videos_get_advice(tmp_path, caplog):
+    touched(tmp_path, "GHAA0001.MP4", "GHAA0002.MP4")
     discover(tmp_path)
-    assert caplog.text.count("are parts of one recording") == 2
+    assert caplog.text.count("are parts of one recording") == 1
+
+
+def test_separate_videos_of_a_drone_or_a_gopro_get_no_advice(tmp_path, caplog):
+    drone = "DJI_0001.MP4", "DJI_0002.MP4", "DJI_20240503170400_0003_D.MP4", "DJI_20240503170400_0003_T.MP4"
+    files = touched(tmp_path, *drone, "GX010042.MP4", "GX010043.MP4", "GH010042.MP4")
+    os.truncate(files[0], 4_000_000_000)
+    assert (len(discover(tmp_path)), caplog.text) == (7, "")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("speed", [0, 1])
+def test_seamless_files_whose_rounded_names_suggest_an_overlap_keep_all_frames(tmp_path, speed):
+    frames = sliding(68, speed)[:, :96, :128]
+    files = [encode(tmp_path / f"20240503_17040{n}.mp4", of, *H264) for n, of in ((0, frames[:48]), (4, frames[48:]))]
+    meta = read(entry := joined_entry(files))[1]
+    np.testing.assert_allclose(meta.timestamps, np.arange(68) / 10)
+    assert meta.warnings == []
+    assert (was_misread(entry), was_misread(entry.with_clock("none"))) == (True, False)
 
 
 @pytest.mark.slow

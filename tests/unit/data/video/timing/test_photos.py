@@ -42,7 +42,7 @@ CLOCKS = {  # each with the seconds that it resolves
     "Japanese": (lambda at, _: f"{at:%Y}年{at:%m}月{at:%d}日{at:%H}時{at:%M}分{at:%S}秒", 1),
     "month first": (lambda at, _: f"{at:%m-%d-%Y %H.%M.%S}", 1),
     "month's name": (lambda at, _: f"{at:%d-%b-%Y_%H%M%S}", 1),
-    "Unix": (lambda at, _: f"{int(at.replace(tzinfo=datetime.UTC).timestamp())}", 1),
+    "Unix in ms": (lambda at, n: f"{int(at.replace(tzinfo=datetime.UTC).timestamp())}00{n % 2}", 0.002),
     "TUM": (lambda at, _: f"{at.replace(tzinfo=datetime.UTC).timestamp():.6f}", 1e-5),
 }
 DATE_ORDERS = {
@@ -147,6 +147,16 @@ def test_counters_give_the_true_order_and_exif_the_true_times(tmp_path, scheme):
         [f"2024-05-03_{n:06d}" for n in range(120, 140)],
         [f"2024-05-03_{n:04d}" for n in range(10, 60, 10)],
         [f"{1714755890 + n}" for n in range(30)],
+        [f"{1500000000001 + n}" for n in range(30)],
+        [f"{k:02d}{n:02d}" for k in (1, 2, 3) for n in range(1, 13)],  # no days and months
+        [f"img{n:04d}" for n in (105, 312, 640, 1203)],
+        [f"IMG_{n:04d}" for n in (*range(1, 6), *range(5000, 5005))],  # no wraps
+        [f"frame_{n:04d}" for n in range(0, 10000, 101)],
+        [f"frame_{n:03d}" for n in range(1000)],
+        [f"{n:02d}" for n in (1, 2, 3, 97, 98, 99)],
+        [f"VID_20240503_170400_{n:03d}" for n in range(1, 30)],  # the frames of an Android phone's video
+        [f"IMG_20240503_170400_BURST{n:03d}" for n in range(1, 30)],
+        [f"DJI_{n:04d}" for n in range(100, 160)],
         [f"codec_{n:02d}" for n in range(1, 20)],
         [f"{k:02d}_{n:02d}" for k in range(1, 13) for n in (1, 2, 3)],
         [f"{n:04d}" for n in (10, 20, 30, 2200)],
@@ -169,6 +179,33 @@ def test_a_clock_of_whole_seconds_does_not_make_an_even_series_uneven(interval):
     moments = after(0.3 + interval * np.arange(40))
     steps = np.diff(read([f"{at:%Y%m%d_%H%M%S}_{n:04d}" for n, at in enumerate(moments)]).times)
     np.testing.assert_allclose(steps, interval, rtol=0.03)
+
+
+@pytest.mark.parametrize("seconds", [[0, 10, 20, 31, 41, 51], [0, 3, 8, 10, 17, 21], [0, 2, 4, 6, 9, 12, 15, 18]])
+def test_uneven_steps_that_rounding_does_not_explain_stay(seconds):
+    assert read([f"{at:%Y%m%d_%H%M%S}" for at in after(seconds)])[2:] == (seconds, "file names", [], "")
+
+
+def test_ten_digits_are_unix_times_only_on_request():
+    stems = [str(1714755890 + step) for step in (0, 10, 25, 30)]
+    assert "may be a Unix time or a number; set frames.clock to names or to none" in read(stems).conflict
+    assert read(stems, "names")[2:] == ([0, 10, 25, 30], "file names", [], "")
+    assert (read(stems, "none").times, read(stems, "none").conflict) == (None, "")
+
+
+@pytest.mark.parametrize("first", [1520600400000, 1705031704000])
+def test_unix_times_that_resemble_a_date_stay_unix_times(first):
+    assert read([str(first + step) for step in (0, 250, 2001)]).times == [0, 0.25, 2.001]
+
+
+def test_photos_a_month_apart_are_not_taken_for_those_of_one_night():
+    stems = ["01-03-2024_180000", "01-04-2024_090000"]
+    assert "set frames.clock to day-month or month-day" in read(stems).conflict
+    assert read(stems, "day-month").times == [0, 31 * 86400 - 9 * 3600]
+
+
+def test_a_date_with_two_readings_does_not_matter_within_one_day():
+    assert read(["01-03-2024_180000", "01-03-2024_180010"])[2:] == ([0, 10], "file names", [], "")
 
 
 def test_digits_after_a_date_may_count_or_begin_at_midnight():
@@ -233,6 +270,8 @@ def test_a_clock_that_is_set_back_yields_to_the_counter_unless_it_has_its_zone(t
         ("2024-03-31 01:20", 3600, 0),
         ("2024-03-10 01:20", 3600, 0),
         ("2024-06-12 01:20", 0, 3600),
+        ("2024-03-31 11:20", 0, 3600),  # on the day of the change
+        ("2024-03-31 01:20", 0, 0),  # a camera that ignores it
     ],
 )
 def test_summer_time_is_undone_and_a_pause_of_an_hour_stays(tmp_path, start, leap, pause):
