@@ -24,7 +24,7 @@ _MATROSKA_CROP, _MATROSKA_CLUSTER = re.compile(rb"\x54[\xaa\xbb\xcc\xdd]"), b"\x
 
 
 def was_misread(entry: Entry) -> bool:
-    """Whether a video is cropped, a stack has channels, joined files may have lost a frame, or photos may have another order."""
+    """Whether a video is cropped, a stack has channels, a join may have lost a frame, or photos may be reordered."""
     with contextlib.suppress(InputError, OSError):  # its job explains the error
         if entry.kind == "images" and (files := image_files(entry.path)):
             is_tiff = files[0].suffix.lower() in TIFF_SUFFIXES
