@@ -104,13 +104,10 @@ def write_mp4(
     path: str | os.PathLike[str],
     frames: Iterable[np.ndarray],
     fps: float,
-    size: tuple[int, int] | None = None,
     *,
     crf: int = 20,
     effort: str = "fast",
     threads: int | None = None,
-    aspect: float = 1.0,
-    sound: Sound | None = None,
 ) -> None:
     """Encode frames uint8 [H, W, 3] RGB to an MP4 file. The file appears only when it is complete.
 
@@ -121,12 +118,9 @@ def write_mp4(
         path: the file, ending in ``.mp4``.
         frames: at least one frame, all of the same size. They are read one at a time.
         fps: frames per second.
-        size: (H, W) that the frames must have; by default the size of the first frame.
         crf: quality of H.264, from 0 (lossless) to 51; about 18 is visually lossless.
         effort: a preset of x264.
         threads: encoder threads, which affect the bytes; by default one per processor.
-        aspect: width of a pixel over its height, as players are to show it.
-        sound: is added in stereo. If it cannot be decoded, the video is silent, with a warning.
 
     Raises:
         ResourceError: the encoder failed or the disk is full.
@@ -134,7 +128,7 @@ def write_mp4(
     """
     path = Path(path)
     shape, frames = _peek(frames, path)
-    _write(path, frames, (*(size or shape[:2]), 3), h264(crf, effort, threads), Playback(fps, aspect, sound))
+    _write(path, frames, (*shape[:2], 3), h264(crf, effort, threads), Playback(fps, 1.0, None))
 
 
 def write_live(

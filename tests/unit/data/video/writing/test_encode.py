@@ -44,7 +44,7 @@ def boxes(path):
 @pytest.mark.slow
 def test_frames_come_back(tmp_path):
     frames = smooth(6)
-    write_mp4(tmp_path / "a.mp4", iter(frames), 30000 / 1001, (48, 64), crf=1)
+    write_mp4(tmp_path / "a.mp4", iter(frames), 30000 / 1001, crf=1)
     got, meta = read(tmp_path / "a.mp4")
     assert got.shape == frames.shape
     assert np.abs(got.astype(int) - frames).mean() < 2.5  # 4:2:0 and 8-bit YUV cost this much
