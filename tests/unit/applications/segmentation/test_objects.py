@@ -1,6 +1,7 @@
 """The Python interface and its results."""
 
 import csv
+import dataclasses
 from unittest import mock
 
 import cv2
@@ -28,7 +29,8 @@ def _mock(monkeypatch):
 @pytest.mark.slow
 def test_results_have_the_size_and_the_frames_of_the_source(tmp_path):
     large = FRAMES.repeat(2, 1).repeat(2, 2)
-    found = everypoint.segment(large, {"=car": [(0, 20, 36)], 5: [(0, 24, 80)]}, start=1, stride=2, max_side=64)
+    marks = {"=car": [(0, 20, 36)], 5: [(0, 24, 80)]}
+    found = everypoint.segment(large, marks, start=1, stride=2, max_side=64, fps=10)
     found.save(tmp_path)
     labels, cutout, matte = (Image.open(tmp_path / of / "00003.png") for of in ("masks", "cutout", "matte-1"))
     true = PARTS[3].repeat(2, 0).repeat(2, 1)
@@ -45,6 +47,11 @@ def test_results_have_the_size_and_the_frames_of_the_source(tmp_path):
         ("'=car", f"{4 / found.meta.fps:.4g}"),
         ("5", "0.0"),
     ]
+
+
+def test_the_table_has_no_times_without_a_rate():
+    meta = dataclasses.replace(meta_of(FRAMES[:2]), assumed_rate=True)
+    assert np.isnan([row["time_s"] for row in Objects(meta, {1: "a"}, {1: [b"", b""]}).table()]).all()
 
 
 def test_the_table_has_the_measures_of_an_ellipse():
