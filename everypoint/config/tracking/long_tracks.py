@@ -27,6 +27,9 @@ class LongTrackOptions(Options):
     """Thousands of points, followed along the flows. Whole tracks of the trackers and files in `sparse` join them."""
 
     per_frame: PositiveInt = Field(250, description="Tracks that start per frame.")
+    seed: int = Field(
+        0, ge=0, description="Seed of the places where they start. Fits with any `seed` share the same tracks."
+    )
     features: ResNet | None = Field(
         None,
         description="Features that guide the tracks and rate their visibility, so that the preset's `features` serve "

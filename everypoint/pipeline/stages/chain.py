@@ -13,6 +13,7 @@ from everypoint.config.depth import DepthFiles
 from everypoint.config.extensions.used import declared_inputs
 from everypoint.config.features import ResNet
 from everypoint.config.trackers import ModelPreset
+from everypoint.config.tracking.long_tracks import LongTrackOptions
 from everypoint.config.user import Config
 from everypoint.config.variants import Run, preset_of
 from everypoint.data.points.units import names_a_length
@@ -157,7 +158,7 @@ class Chain:
             masks = self._method("filter", kind, meta=self._meta, **checked, features=features)
         # The stage runs ResNet itself, since it needs deeper layers of it too.
         features = None if isinstance(preset.track_features, ResNet) else self.features(preset.track_features)
-        seed = self._config.seed
+        seed = (preset.long_tracks or LongTrackOptions()).seed
         return self._method(
             "long_tracks", kind, frames=self.frames, **checked, masks=masks, features=features, seed=seed
         )

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from dataclasses import replace
 
+import cv2
 import numpy as np
 
 from everypoint.base.artifacts.long_tracks import LongTracks, joined
@@ -21,12 +22,16 @@ from everypoint.motion.inputs.long_tracks.checks.evidence import CheckedEvidence
 from everypoint.motion.inputs.long_tracks.consensus import consensus
 from everypoint.motion.inputs.long_tracks.flows import FilteredFlows, flows_by_window
 from everypoint.motion.inputs.long_tracks.selected import WindowSelection
-from everypoint.motion.inputs.long_tracks.starts import start_queries
 from everypoint.trackers.chaining.evidence import Evidence
 from everypoint.trackers.chaining.intervals import chain_flows
 from everypoint.trackers.windows.ranges import sliding_windows
 
 CHAINING = WalkOptions(cycle_threshold=4.0, appearance_threshold=0.3, step_appearance_threshold=0.5)
+EVERY = 2  # frames between those in which tracks start
+MOVING_SHARE = 0.6  # of the tracks, which start on things that move against the camera
+SPACING = 4  # px between the places where they may start
+CAMERA_POINTS = 2000  # about so many flow vectors determine the camera's motion
+FAST = 4.0  # px per frame against the camera; faster places are not preferred any further
 NEIGHBOURS = 32  # that correct a track
 AGREEMENT = 3.0  # px from the consensus within which a track keeps its own position
 ROWS_AT_ONCE = 4096  # with fewer, threads mostly wait for the interpreter
@@ -57,7 +62,7 @@ def chained_tracks(
                 features = as_features(appearance[window.start : window.stop])
                 evidence = CheckedEvidence(next(flows), CHAINING, features, frames[window.start : window.stop])
                 readers = threads if _has_all_flows(evidence) else 1
-                queries = start_queries(evidence, window, windows.own(number), options.per_frame, random, readers)
+                queries = _start_queries(evidence, window, windows.own(number), options.per_frame, random, readers)
                 found = _followed(evidence, queries, len(window), readers)
                 xy = found.tracks.swapaxes(0, 1)
                 visible, first = found.visible.T & inside_index(xy, *size), np.full(len(xy), window.start)
@@ -79,6 +84,33 @@ def _followed(evidence: Evidence, queries: np.ndarray, frames: int, threads: int
     parts = np.array_split(queries, min(threads, math.ceil(len(queries) / MIN_QUERIES_PER_THREAD)))
     found = in_threads(lambda some: chain_flows(evidence, some, frames, at_once=ROWS_AT_ONCE), parts, threads)
     return TrackArrays(*(np.concatenate(of, 1) for of in zip(*found, strict=True)))
+
+
+def _start_queries(
+    evidence: Evidence, window: range, starting: range, per_frame: int, random: np.random.Generator, threads: int
+) -> np.ndarray:
+    """Queries float32 [n, 3] in the frames ``starting``, whose times count from the start of the window."""
+    times = [t - window.start for t in starting if t % EVERY == 1] or [starting.start - window.start]
+    y, x = np.mgrid[: evidence.size[0] : SPACING, : evidence.size[1] : SPACING].reshape(2, -1)
+    places = np.minimum(np.column_stack([x, y]) + (SPACING - 1) / 2, np.subtract(evidence.size[::-1], 1))
+    places, count = places.astype(np.float32), min(EVERY * per_frame, len(places))
+    chances = in_threads(lambda t: _start_chances(evidence, t, len(window), places), times, threads)
+    chosen = (random.choice(len(places), count, replace=False, p=chance) for chance in chances)
+    return np.concatenate([np.insert(places[rows], 0, t, axis=1) for t, rows in zip(times, chosen, strict=True)])
+
+
+def _start_chances(evidence: Evidence, t: int, frames: int, places: np.ndarray) -> np.ndarray:
+    """The probability [n] that a track starts at each place [n, 2]. It is high where the flow is not the camera's."""
+    energy = np.full(len(places), 1e-6)  # the squared speed against the camera
+    other = next((s for s in (t + 1, t - 1) if 0 <= s < frames and evidence.both_ways(t, s)), None)
+    if other is not None and len(places) >= 4:
+        there = places + np.nan_to_num(evidence.store.sample(t, other, places))
+        stride = len(places) // CAMERA_POINTS | 1  # odd, so that it seldom picks whole columns
+        camera = cv2.findHomography(places[::stride], there[::stride], cv2.RANSAC, 1.5)[0]
+        expected = places if camera is None else cv2.perspectiveTransform(places[None], camera)[0]
+        energy += np.fmin(np.linalg.norm(expected - there, axis=-1), FAST) ** 2
+    moving_share = min(MOVING_SHARE, energy.sum())  # near 0 if nothing moves, so that the queries spread evenly
+    return np.asarray(moving_share * energy / energy.sum() + (1 - moving_share) / len(energy))
 
 
 def corrected(tracks: LongTracks, start: np.ndarray, threads: int = 1) -> LongTracks:
