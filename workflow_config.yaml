@@ -19,7 +19,7 @@ methods: [quick]
 # Device of networks and optimisers. auto: a GPU if there is one, but on a cluster only for the jobs
 # that would keep it busy.
 device: auto
-# Seed of every random draw.
+# Seed of every random draw, except those of long tracks.
 seed: 0
 # Fit every motion model with each of these seeds, to the same matches. null: once, with seed.
 seeds: null

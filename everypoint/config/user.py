@@ -65,7 +65,7 @@ class Config(Options):
         description="Device of networks and optimisers. auto: a GPU if there is one, but on a cluster only for the "
         "jobs that would keep it busy.",
     )
-    seed: Seed = Field(0, description="Seed of every random draw.")
+    seed: Seed = Field(0, description="Seed of every random draw, except those of long tracks.")
     seeds: Distinct[Seed] | None = Field(
         None, description="Fit every motion model with each of these seeds, to the same matches. null: once, with seed."
     )
