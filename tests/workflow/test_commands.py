@@ -17,12 +17,21 @@ import pytest
 from PIL import Image
 
 from everypoint.base.artifacts.runs.key import KEY_FILE, load_key
+from everypoint.config.load import parse_config
+from everypoint.config.variants import runs_of
 from everypoint.interfaces.commands import stage
 from everypoint.pipeline.plan.make import CACHE, make_plan
+from everypoint.pipeline.plan.shards.planner import plan_shards
+from everypoint.pipeline.stages.chain import Chain
+from everypoint.pipeline.stages.framework.keys import weight_file, weights_of
+from everypoint.pipeline.stages.framework.video import Video
 from tests.fakes import dataset_folders as folders
+from tests.fakes.weight_files import write_double
+from tests.unit.applications.segmentation.made import tiny_weights
 from tests.unit.data.video import containers
 from tests.unit.data.video.clips import encode
 from tests.unit.evaluate.test_joints import write_badja
+from tests.unit.pipeline.shards.in_process import Worker
 from tests.workflow.conftest import Workflow, add_gif, add_mp4, add_scene, frames_of, truth_of
 
 pytestmark = pytest.mark.slow
@@ -101,11 +110,15 @@ def decoded_on_demand(root):
     return with_files_beside(root) | {"jobs": {"frames_mb": 0.01}}
 
 
+def write_depth(folder):
+    folder.mkdir(parents=True)
+    for t in range(FRAMES):
+        np.save(folder / f"{t:05d}.npy", np.random.default_rng(t).uniform(1, 2, (64, 96)).astype("f4"))
+
+
 def with_a_model_and_depth(root):
     add_mp4(root, "clip", frames_of("two_planes", FRAMES))
-    (root / "depth/clip").mkdir(parents=True)
-    for t in range(FRAMES):
-        np.save(root / f"depth/clip/{t:05d}.npy", np.random.default_rng(t).uniform(1, 2, (64, 96)).astype("f4"))
+    write_depth(root / "depth/clip")
     own = Workflow.defaults["overrides"]
     model = own["motion-model"] | {"depth": {"kind": "file", "folder": "user/depth/{video}"}}
     return {"videos": ["user/clip.mp4"], "methods": ["motion-model"], "overrides": own | {"motion-model": model}}
@@ -135,17 +148,85 @@ def badja(root):
     return {"videos": None, "dataset": "user/BADJA"}
 
 
-OWN = with_files_beside, decoded_on_demand, with_a_model_and_depth, in_several_files, in_containers, in_a_pickle, badja
+def with_objects_and_geometry(root):
+    for name in ("clicked", "drawn"):
+        add_mp4(root, name, frames_of("two_planes", FRAMES))
+    (root / "clicked.objects.csv").write_text("object,t,x,y\nthing,0,30,20\n")
+    (root / "clicked.measure.yaml").write_text("lens: {focal: [80, 80], centre: [48, 32], distortion: [0, 0, 0, 0]}")
+    Image.fromarray(np.uint8(np.indices((64, 96))[1] < 40)).save(root / "drawn.objects.png")
+    for name in ("clicked", "drawn"):
+        write_depth(root / "depth" / name)
+    geometry = {"enabled": True, "depth": {"kind": "file", "folder": "user/depth/{video}"}}
+    return {
+        "videos": ["user/clicked.mp4", "user/drawn.mp4"],
+        "objects": tiny_weights(root / "sam2"),
+        "geometry": geometry,
+    }
+
+
+def with_files_of_weights(root):
+    add_mp4(root, "clip", frames_of("two_planes", FRAMES))
+    flow = {
+        "kind": "raft",
+        "weights": str(write_double("torchvision-raft-large-things-v1", root / "raft.pth")),
+        "gaps": [1],
+        "iterations": 1,
+    }
+    return {"videos": ["user/clip.mp4"], "overrides": {"all": {"flow": flow, "features": None}}}
+
+
+def in_deeplabcut(root):
+    """Cropped labels, which lists name as a table, as its HDF5 twin, as a project and as its configuration."""
+    frames, rows = frames_of("two_planes", FRAMES), "video,queries\n"
+    table = "labeled-data/{0}/CollectedData_ann"
+    for name, labels in {"a": f"{table}.csv", "b": f"{table}.h5", "c": "", "d": "config.yaml"}.items():
+        (folder := root / name / "labeled-data" / name).mkdir(parents=True)
+        (videos := root / name / "videos").mkdir()
+        encode(videos / f"{name}.mkv", frames)
+        Image.fromarray(frames[1, 8:56, 16:80]).save(folder / "img001.png")
+        header = "scorer,ann,ann\nbodyparts,nose,nose\ncoords,x,y\n"
+        (folder / "CollectedData_ann.csv").write_text(f"{header}labeled-data/{name}/img001.png,20,20\n")
+        (folder / "CollectedData_ann.h5").write_bytes(b"\x89HDF")
+        (root / name / "config.yaml").write_text(f"video_sets:\n  {name}.mkv: {{crop: '16, 80, 8, 56'}}\n")
+        rows += f"{name}/videos/{name}.mkv,{name}/{labels.format(name)}\n"
+    (root / "clips.csv").write_text(rows)
+    return {"videos": "user/clips.csv"}
+
+
+OWN = (
+    *(with_files_beside, decoded_on_demand, with_a_model_and_depth, with_objects_and_geometry, with_files_of_weights),
+    *(in_several_files, in_containers, in_a_pickle, in_deeplabcut, badja),
+)
 DATA_SETS = folders.point_odyssey, folders.crohd, folders.kubric, folders.dynamic_replica, folders.ego_points
+needs_inotify = pytest.mark.skipif(sys.platform != "linux", reason="it needs inotify")
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="it needs inotify")
+def set_up(write, folder, monkeypatch):
+    """A workflow in the working directory, whose user has all files in its folder ``user``."""
+    (root := folder / "user").mkdir()
+    monkeypatch.chdir(folder)
+    keys = write(root) if write in OWN else {"videos": None, "dataset": str(write(root, folders.panning()))}
+    return Workflow(folder, **keys), root
+
+
+def keyed_files(step, root):
+    """The files that count for a step: whole ones, with those directly in a folder, and those of its excerpts."""
+    steps = list(step.with_inputs())
+    weights = filter(None, (weight_file(name) for one in steps for name, _ in weights_of(one)))
+    with opened_below(root) as excerpted:
+        for one in steps:
+            one.excerpt()
+    return with_contents([*weights, *(path for one in steps for path in one.files())]) | excerpted
+
+
+def with_contents(paths):
+    return {file.absolute() for path in paths for file in (path.iterdir() if path.is_dir() else [path])}
+
+
+@needs_inotify
 @pytest.mark.parametrize("write", [*OWN, *DATA_SETS])
 def test_a_stage_opens_only_the_files_of_its_key(tmp_path, monkeypatch, write):
-    (root := tmp_path / "user").mkdir()
-    keys = write(root) if write in OWN else {"videos": None, "dataset": str(write(root, folders.panning()))}
-    work = Workflow(tmp_path, **keys)
-    monkeypatch.chdir(tmp_path)
+    work, root = set_up(write, tmp_path, monkeypatch)
     commands, plan, seen = work.finished("-n").commands, make_plan(work.config, "my.yaml", CACHE), set()
     steps = {
         (name, plan.places.key(of).digest): of for name in plan.videos.entries for of in plan.video(name).steps.values()
@@ -155,9 +236,42 @@ def test_a_stage_opens_only_the_files_of_its_key(tmp_path, monkeypatch, write):
         del words[words.index("--log") : words.index("--log") + 2]
         with opened_below(root) as opened:
             stage.main(words)
-        keyed = {
-            path.absolute() for step in steps[flags["--video"], flags["--key"]].with_inputs() for path in step.files()
-        }
-        assert not {path for path in opened if keyed.isdisjoint([path, *path.parents])}, words[0]
+        assert not opened - keyed_files(steps[flags["--video"], flags["--key"]], root), words[0]
         seen |= opened
     assert seen
+
+
+@needs_inotify
+@pytest.mark.parametrize("write", [of for of in (*OWN, *DATA_SETS) if of is not decoded_on_demand])
+def test_a_clip_of_a_shard_opens_only_the_files_of_its_row(tmp_path, monkeypatch, write):
+    work, root = set_up(write, tmp_path, monkeypatch)
+    keys, seen = work.config | {"shards": {"size": 8}}, set()
+    config = parse_config(keys)
+    for (preset, _), pending in plan_shards(config, "my.yaml").pending.items():
+        worker = Worker(keys, preset, tmp_path / "scratch", [])
+        for task in pending.tasks:
+            with opened_below(root) as opened:
+                row, _ = worker.track(task)
+            assert row["status"] == "done", row
+            chain = Chain(Video(task.options.applied(config), task.name, task.entry), runs_of(config))
+            steps = [step for last in chain.of_shard(preset) for step in last.with_inputs()]
+            of_options = [file for step in steps for name, _ in weights_of(step) if (file := weight_file(name))]
+            with opened_below(root) as excerpted:
+                assert all(step.excerpt() in task.excerpts for step in steps)
+            assert not opened - with_contents([*task.inputs, *of_options]) - excerpted, task.name
+            seen |= opened
+    assert seen
+
+
+def test_the_crop_of_a_project_counts_however_its_labels_are_named(tmp_path, monkeypatch):
+    work, root = set_up(in_deeplabcut, tmp_path, monkeypatch)
+
+    def keys():
+        plan = make_plan(work.config, "my.yaml")
+        return {plan.places.key(plan.step(name, "queries")).digest for name in plan.videos.entries}
+
+    before = keys()
+    for file in root.glob("*/config.yaml"):
+        file.write_text(file.read_text().replace("16, 80", "18, 82"))
+    assert len(before) == 4
+    assert before.isdisjoint(keys())

@@ -36,6 +36,7 @@ from everypoint.pipeline.clip.queries import (
 )
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.stages.framework.declaration import Stage, Step
+from everypoint.pipeline.stages.framework.video import table_of
 
 VERSION = 4
 LABELS_MB_PER_SECOND = 30.0  # of the memory that reading a data set's labels takes
@@ -225,6 +226,12 @@ def _ignored(step: Step) -> list[str]:
     return [*(f"queries.{name}" for name in names), "seed"] if has_points else []
 
 
+def _of_project(step: Step) -> list[Any]:
+    """The skeleton and the crops that labels take from their project."""
+    labels, video = step.entry.queries, step.entry.path
+    return surroundings(table_of(labels, video), video.absolute()) if labels else []
+
+
 def _cost(step: Step) -> Cost:
     cost, reader = costs.small(step.video.size, 60.0 * step.video.points + NOTES), reader_of(step.video.entry)
     if reader is None or step.entry.annotations is None:
@@ -237,7 +244,7 @@ STAGE = Stage(
     __name__,
     outputs=("queries.npz", "annotations.npz", "query_frames.json"),
     shown=(),
-    excerpt=lambda step: step.entry.queries and surroundings(step.entry.queries, step.entry.path.absolute()),
+    excerpt=_of_project,
     ignored=_ignored,
     cost=_cost,
 )

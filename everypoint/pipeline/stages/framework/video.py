@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Collection
 from dataclasses import replace
 from pathlib import Path
@@ -23,6 +24,7 @@ from everypoint.pipeline.clip.runs import parent_of
 
 CACHE = ".snakemake/everypoint"  # in the working directory: what plans and jobs remember
 UNOPENED = Size(0, 0, 0)
+LABELLED, TABLES = "labeled-data", "CollectedData*.csv"  # in a project of DeepLabCut
 BESIDE = tuple(name for name, field in Entry.__dataclass_fields__.items() if field.type == "Path | None")
 
 
@@ -101,6 +103,10 @@ class Video:
         """The frames, int [N], of each set of queries that is tracked at once; for estimates."""
         return [np.zeros(self.points, int)]
 
+    def made(self, step: Any, file: str) -> str | None:
+        """The path of a file of one of its steps, if a job has written that by now; for estimates."""
+        return None
+
     def content(self, *paths: Path) -> str:
         """A digest of the user's files and folders."""
         return content_of(paths, self._cache)
@@ -148,7 +154,20 @@ def files_beside(entry: Entry) -> dict[str, Path]:
         found["annotations"] = entry.annotations.parent
     if entry.annotations and badja.is_joints(entry.annotations) and not reader_of(entry):
         found |= {f"annotations {n}": folder for n, folder in enumerate(badja.mask_folders(entry.annotations))}
+    if entry.queries and (table := table_of(entry.queries, entry.path)).parent.parent.name == LABELLED:
+        found["queries folder"] = table.parent  # the sizes of its images tell how the labels are cropped
+    elif entry.queries and table != entry.queries:
+        found["queries table"] = table
     return found
+
+
+def table_of(labels: Path, video: Path) -> Path:
+    """The file that is read for labels. DeepLabCut's may be named by their project, or by the table's HDF5 twin."""
+    if labels.name == "config.yaml" or os.path.isdir(labels):
+        folder = (labels.parent if labels.name == "config.yaml" else labels) / LABELLED / video.stem
+        return min(folder.glob(TABLES), default=None) or min(labels.glob(TABLES), default=labels)
+    twin = labels.with_suffix(".csv")
+    return twin if labels.suffix.lower() == ".h5" and os.path.exists(twin) else labels
 
 
 def only(entry: Entry, kinds: Collection[str]) -> Entry:
