@@ -52,8 +52,7 @@ def forget_failures(plan: Plan) -> None:
 
 def log_name(step: Step) -> str:
     """The name of the log of a step's job, without its suffix."""
-    rule = step.stage.name + "_part" * bool(step.part and step.stage.outputs)
-    return ".".join(filter(None, (rule, step.name, step.part)))
+    return step.stage.log_name(step.name, step.part)
 
 
 def publish_finished(plan: Plan, steps: Iterable[Step]) -> None:

@@ -69,7 +69,7 @@ class Places:
         if not (is_stored(step) and self._is_there(self._store.folder(step.stage.folder))):
             return False
         digest = self.key(step).digest
-        return self._is_intact(str(self._store.entry(step.stage.folder, digest)), digest, None, _is_large(step))
+        return self._is_intact(str(self._store.entry(step.stage.folder, digest)), digest, None, step.stage.is_large)
 
     def is_available(self, step: Step) -> bool:
         """Whether the result of a step need not be computed."""
@@ -93,7 +93,7 @@ class Places:
         return self._is_there(f"{self._results}/{step.video.name}")
 
     def _has(self, step: Step, folder: str, spared: str = "") -> bool:
-        return self._is_intact(folder, self.key(step).digest, owner_of(step), _is_large(step), spared)
+        return self._is_intact(folder, self.key(step).digest, owner_of(step), step.stage.is_large, spared)
 
     def _check(self, folder: str, digest: str, owner: str | None, is_large: bool, spared: str = "") -> bool:
         """Whether a folder has a finished result with this key and owner, and all its files have their hashes."""
@@ -114,8 +114,3 @@ class Places:
         found = filter(None, (load_key(f"{folder}/{KEY_FILE}") for folder in folders))
         is_here = any(one.files and one.digest == key.of_part(step.part).digest for one in found)
         return is_here or is_in(self._store)(step, key)
-
-
-def _is_large(step: Step) -> bool:
-    """Whether a result may have gigabytes. The jobs that read it then check it, so that no plan waits for that."""
-    return step.stage.name in ("flow", "features", "depth")

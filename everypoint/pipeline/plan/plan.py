@@ -31,7 +31,7 @@ from everypoint.pipeline.plan.figures import figure_names, pictured_videos
 from everypoint.pipeline.plan.places import Places
 from everypoint.pipeline.plan.videos import Videos
 from everypoint.pipeline.stages.chain import Chain
-from everypoint.pipeline.stages.framework.declaration import Step
+from everypoint.pipeline.stages.framework.declaration import Step, all_stages
 from everypoint.pipeline.stages.framework.keys import has_optional_weights
 from everypoint.pipeline.stages.framework.video import Video
 
@@ -103,7 +103,6 @@ class PlannedVideo(Video):
         return self.made(self.chain.queries, "queries.npz") if entry.queries or entry.is_annotated else None
 
     def made(self, step: Step, file: str) -> str | None:
-        """The path of one of its files, if a job has written that by now."""
         if not os.path.isdir(self.results):  # so no key is needed
             return None
         return path if os.path.exists(path := self._plan.places.path(step, file)) else None
@@ -307,14 +306,14 @@ class Plan:
 
 def _logs_of(step: Step) -> list[str]:
     """The names of the logs that the jobs of a step may have for any video, where a star stands for any part."""
-    name = step.name
-    return {
-        "flow": [f"flow.{name}.*"],
-        "features": [f"features_part.{name}.*", f"features.{name}"],
-        "long_tracks": [f"networks.{name}", f"long_tracks.{name}"],
-        "optimize": [f"window.{name}.*", f"join.{name}", f"optimize.{name}"],
-        "export": [f"export.{name}.{kind}" for kind in step.parts],
-    }.get(step.stage.name, [f"{step.stage.name}.{name}"])
+    helpers = [stage for stage in all_stages().values() if stage.whole == step.stage.name and stage is not step.stage]
+    names = []
+    for stage in (*sorted(helpers, key=lambda stage: not stage.part_of), step.stage):
+        if "part" in stage.types:
+            names += [stage.log_name(step.name, part) for part in (step.parts if stage.is_published else ["*"])]
+        if stage.outputs or "part" not in stage.types:
+            names.append(stage.log_name(step.name))
+    return names
 
 
 def expanded(folder: str | None) -> str | None:

@@ -11,7 +11,7 @@ from everypoint.data.video.sources.discover import Entry
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.queries import load_request
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step
+from everypoint.pipeline.stages.framework.declaration import GpuChoice, Role, Stage, Step
 from everypoint.pipeline.stages.framework.video import job_footage
 from everypoint.trackers.appearance import learner
 
@@ -56,6 +56,7 @@ STAGE = Stage(
     outputs=("peaks.npz",),
     weights=lambda step: [step.arguments["backbone"]],
     gpu_speed=10.0,
+    gpu_choice=lambda _: GpuChoice.IF_LONG_OR_LOCAL,
     cost=_cost,
     imports=("torch",),
 )

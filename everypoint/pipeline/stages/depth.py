@@ -43,6 +43,7 @@ STAGE = Stage(
     per="method",
     role=Role.EXPENSIVE,
     outputs=("depth.npy", "depth.mask.npy", "depth.json"),
+    is_large=True,
     weights=lambda step: [step.options],
     gpu_speed=60.0,
     needs_device=lambda step: step.options.needs_device,

@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from everypoint.base.artifacts.video import load_frames
-from everypoint.config.features import FeatureMethod
+from everypoint.config.features import FeatureMethod, ResNet
 from everypoint.pipeline.jobs.device import prepare
 from everypoint.pipeline.jobs.parts import part_of, part_range
-from everypoint.pipeline.stages.framework.declaration import Role, Stage
+from everypoint.pipeline.stages.framework.declaration import GpuChoice, Role, Stage
 
 VERSION = 1
 
@@ -43,10 +43,12 @@ STAGE = Stage(
     per="method",
     role=Role.EXPENSIVE,
     outputs=("features.npy", "features.json"),
+    is_large=True,
     unkeyed=("parts",),
     weights=lambda step: [step.options],
     gpu_speed=60.0,
     needs_device=lambda step: step.options.needs_device and not step.parts,
+    gpu_choice=lambda step: GpuChoice.IF_LONG if isinstance(step.options, ResNet) else GpuChoice.ALWAYS,
     cost=lambda step: step.options.cost(step.video.size),
     imports=("torch",),
 )

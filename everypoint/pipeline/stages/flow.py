@@ -27,6 +27,7 @@ STAGE = Stage(
     __name__,
     per="method",
     role=Role.EXPENSIVE,
+    is_large=True,
     weights=lambda step: [step.options],
     gpu_speed=60.0,
     needs_device=lambda step: step.options.needs_device,

@@ -11,6 +11,7 @@ import numpy as np
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.video import Read, VideoMeta, write_video
+from everypoint.config.cost import Cost
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
@@ -53,6 +54,13 @@ def reading(entry: Entry, options: FramesOptions, shots: Path | None, shot: int)
 def run(*, entry: Entry, options: FramesOptions, output: Path, shots: Path | None = None, shot: int = 0) -> None:
     """Decode one entry, or one shot of it, into the folder of ``output`` (``frames.npy`` and ``video.json``)."""
     write_video(output.parent, reading(entry, options, shots, shot))
+
+
+def cost_of_reading(step: Step) -> Cost:
+    """That of a stage which decodes the frames but does not store them."""
+    size = step.video.size
+    cost = costs.frames(size, step.video.source_size)
+    return cost._replace(disk=cost.disk - 3 * size.frames * size.pixels)
 
 
 def _ignored(step: Step) -> list[str]:

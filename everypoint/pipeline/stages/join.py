@@ -12,10 +12,14 @@ from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.runs.fit_log import fit_warnings
 from everypoint.base.artifacts.video import VideoMeta, load_meta
 from everypoint.base.artifacts.window_models import save_windows
+from everypoint.config.cost import PLAIN_MB, START, Cost
 from everypoint.config.trackers import ModelPreset
+from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.stages import optimize
-from everypoint.pipeline.stages.framework.declaration import UserFile
+from everypoint.pipeline.stages.framework.declaration import Step, UserFile
 from everypoint.pipeline.stages.optimize import VERSION as VERSION
+
+BYTES_PER_SECOND = 50e6
 
 
 def run(
@@ -44,4 +48,12 @@ def join(models: Sequence[Path], video: VideoMeta, features: dict[str, Any] | No
     save_windows(output, models, video, features, fit_warnings(rows))
 
 
-STAGE = dataclasses.replace(optimize.STAGE, module=__name__, instead_of="optimize", gpu_speed=None, imports=())
+def _cost(step: Step) -> Cost:
+    size, count = costs.windows(step.video.size, step.options)
+    disk = count * costs.optimize(size, step.options).disk
+    return Cost(disk / BYTES_PER_SECOND, PLAIN_MB, START, disk=disk)
+
+
+STAGE = dataclasses.replace(
+    optimize.STAGE, module=__name__, instead_of="optimize", gpu_speed=None, fits=False, cost=_cost, imports=()
+)

@@ -13,6 +13,7 @@ from everypoint.config.trackers import ModelPreset
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
 from everypoint.pipeline.stages import long_tracks
+from everypoint.pipeline.stages.framework.declaration import GpuChoice
 from everypoint.pipeline.stages.long_tracks import VERSION as VERSION
 from everypoint.pipeline.stages.long_tracks import open_video
 
@@ -36,5 +37,6 @@ STAGE = dataclasses.replace(
     imports=(),
     gpu_speed=30.0,
     needs_device=lambda step: step.cost().seconds > 0,
+    gpu_choice=lambda _: GpuChoice.IF_LONG_OR_LOCAL,
     cost=lambda step: costs.networks(step.video.size, step.options),
 )

@@ -8,7 +8,6 @@ from typing import Any, cast
 from everypoint.base.artifacts.long_tracks import Labels
 from everypoint.base.artifacts.runs.fit_log import SNAPSHOTS
 from everypoint.base.artifacts.video import VideoMeta, load_meta
-from everypoint.base.host.threads import thread_limit
 from everypoint.config.depth import ZoeDepth
 from everypoint.config.models import Cadex
 from everypoint.config.trackers import ModelPreset
@@ -28,7 +27,6 @@ def run(
     options: ModelPreset,
     output: Path,
     device: str,
-    threads: int,
     seed: int = 0,
     long_tracks: Path | None = None,
     matches: Path | None = None,
@@ -61,10 +59,7 @@ def run(
     truth = read_annotations(entry, described) if entry and options.optimize.score_every else None
     name, data = entry.name if entry else video, cast(Path, long_tracks or matches)
     more = PluginInputs(name, features, _checked_arrays(arrays or {}, options, name))
-    with thread_limit(threads):
-        optimize(
-            data, frames.parent, options, output.parent, place, seed, depth, preset, known, start, truth, digest, more
-        )
+    optimize(data, frames.parent, options, output.parent, place, seed, depth, preset, known, start, truth, digest, more)
 
 
 def _checked_arrays(arrays: dict[str, Path | None], preset: ModelPreset, video: str) -> dict[str, Path]:
@@ -111,6 +106,7 @@ STAGE = Stage(
     corrections=corrections,
     former=_former,
     gpu_speed=60.0,
+    fits=True,
     cost=lambda step: costs.optimize(step.video.size, step.options),
     imports=("everypoint.motion.fit", "everypoint.trackers.clip"),
 )

@@ -7,9 +7,10 @@ from pathlib import Path
 import numpy as np
 
 from everypoint.base.artifacts import atomic
+from everypoint.config.cost import Cost
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.stages.framework.declaration import Role, Stage
+from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, gpu_unless_fast
 
 VERSION = 1
 
@@ -23,12 +24,21 @@ def run(*, model: Path, output: Path, device: str, threads: int) -> None:
     atomic.save_npy(output, np.stack(list(map(nearness_of(loaded), range(loaded.frames)))))
 
 
+def _cost(step: Step) -> Cost:
+    if not step.video.count_windows(step.preset):
+        return costs.pseudo_depth(step.video.size, step.preset)
+    size, count = costs.windows(step.video.size, step.preset)
+    one = costs.pseudo_depth(size, step.preset)
+    return Cost(count * one.seconds, one.megabytes + 2 * count * one.disk / 1e6, disk=count * one.disk)
+
+
 STAGE = Stage(
     __name__,
     per="preset",
     role=Role.PRESENTATION,
     outputs=("pseudo_depth.npy",),
     gpu_speed=60.0,
-    cost=lambda step: costs.pseudo_depth(step.video.size, step.preset),
+    gpu_choice=gpu_unless_fast,
+    cost=_cost,
     imports=("torch",),
 )

@@ -18,4 +18,6 @@ def run(*, entry: Entry, options: FramesOptions, output: Path, shots: Path | Non
     write_meta(output.parent, frames.reading(entry, options, shots, shot)(lambda frame: None))
 
 
-STAGE = dataclasses.replace(frames.STAGE, module=__name__, instead_of="frames", outputs=("video.json",))
+STAGE = dataclasses.replace(
+    frames.STAGE, module=__name__, instead_of="frames", outputs=("video.json",), cost=frames.cost_of_reading
+)

@@ -33,4 +33,6 @@ def run(*, entry: Entry, options: FramesOptions, output: Path) -> None:
     atomic.write_json(output, {"shots": ranges, "frames": meta.frames, "cuts": meta.cuts})
 
 
-STAGE = dataclasses.replace(frames.STAGE, module=__name__, outputs=("shots.json",), shown=())
+STAGE = dataclasses.replace(
+    frames.STAGE, module=__name__, outputs=("shots.json",), shown=(), cost=frames.cost_of_reading
+)

@@ -6,7 +6,7 @@ import dataclasses
 import shutil
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from everypoint.base.artifacts.runs.key import UNFINISHED
 from everypoint.base.artifacts.stored_tracks import load_tracks, save_tracks, save_tracks_csv
@@ -18,8 +18,11 @@ from everypoint.pipeline.clip.objects import objects_in
 from everypoint.pipeline.clip.queries import load_request
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.stages.framework.declaration import Stage, Step, UserFile
+from everypoint.pipeline.stages.framework.declaration import GpuChoice, Stage, Step, UserFile, gpu_unless_fast
 from everypoint.pipeline.stages.framework.video import job_footage
+
+if TYPE_CHECKING:
+    from everypoint.pipeline.clip.clip import Clip
 
 VERSION = 39
 
@@ -53,19 +56,13 @@ def run(
     ``imported`` is a published checkpoint. Trackers look at the original frames unless these were ``resized``.
     """
     from everypoint.applications.reconstruction.result import load_geometry
-    from everypoint.pipeline.clip.clip import Clip
 
-    prepare(device, threads, network=options.needs_device or (options.uses_torch and device != "cpu"))
+    prepare_tracker(options, device, threads)
     footage = job_footage(footage, meta, frames, entry, resized=resized or entry is None, device=device, seed=seed)
     video = footage.meta
     unfinished = output.with_name(f"{UNFINISHED}{digest}")
-    stored: dict[str, Any] = {
-        "model": model_file(model, imported),
-        "flow": flow,
-        "features": features,
-        "appearance": appearance,
-    }
-    clip = Clip.of(footage, preset, options, **stored, reuse=False, unfinished=unfinished)
+    stored = {"flow": flow, "features": features, "appearance": appearance}
+    clip = open_clip(footage, preset, options, model, imported, **stored, reuse=False, unfinished=unfinished)
     request = load_request(queries)
     result = clip.answer(request, objects_in(objects, video), load_geometry(geometry) if geometry else None)
     if table:
@@ -83,9 +80,24 @@ def relabel(folder: Path, video: str, preset: str) -> None:
     save_tracks_csv(folder / "tracks.csv", tracks)
 
 
-def model_file(fitted: Path | None, imported: Path | None) -> Path | None:
-    """The model with which a preset tracks. If an imported one is missing, the tracker explains that."""
-    return imported if imported and imported.exists() else fitted
+def prepare_tracker(preset: Preset, device: str, threads: int) -> None:
+    """Set up the device and the threads. torch is imported only if the preset's tracker computes with it here."""
+    prepare(device, threads, network=preset.needs_device or (preset.uses_torch and device != "cpu"))
+
+
+def open_clip(
+    footage: Footage, name: str, preset: Preset, fitted: Path | None, imported: Path | None, **more: Any
+) -> Clip:
+    """The clip that tracks with a preset and its model. If an imported one is missing, the tracker explains that."""
+    from everypoint.pipeline.clip.clip import Clip
+
+    return Clip.of(footage, name, preset, model=imported if imported and imported.exists() else fitted, **more)
+
+
+def _gpu_choice(step: Step) -> GpuChoice:
+    choice = gpu_unless_fast(step)
+    is_refined = choice is GpuChoice.IF_LONG and step.options.refine  # the refinement runs on the CPU
+    return GpuChoice.NEVER if is_refined else choice
 
 
 def _cost(step: Step) -> Cost:
@@ -116,6 +128,8 @@ STAGE = Stage(
     weights=lambda step: [] if step.options.fits_model else [step.options],  # a fitted model needs none
     gpu_speed=8.0,
     needs_device=lambda step: step.options.needs_device,
+    gpu_choice=_gpu_choice,
+    tracks=True,
     cost=_cost,
     imports=("everypoint.trackers.clip",),
 )

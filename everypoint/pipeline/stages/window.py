@@ -5,7 +5,9 @@ The stage join then joins the windows. Their frames, flows and features are dele
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
+import functools
 import logging
 import os
 import shutil
@@ -22,21 +24,22 @@ from everypoint.base.artifacts.stored_tracks import Tracks, save_tracks
 from everypoint.base.artifacts.video import VideoMeta, load_meta
 from everypoint.base.artifacts.window_models import name_of
 from everypoint.base.host.progress import Progress
-from everypoint.config.cost import Size
+from everypoint.config.cost import Cost, Size
 from everypoint.config.trackers import ModelPreset
 from everypoint.config.variants import Run
 from everypoint.data.assets.hub import link_or_copy
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.user_files import user_file
-from everypoint.errors import InputError, shown
+from everypoint.errors import ArtifactError, InputError, shown
 from everypoint.geometry import index_to_raster
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.opening import frames_for
 from everypoint.pipeline.clip.runs import parent_of
+from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.parts import part_of
 from everypoint.pipeline.stages import depth, features, flow, long_tracks, matches, optimize, sparse
 from everypoint.pipeline.stages.chain import Chain
-from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step
+from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, gpu_unless_fast
 from everypoint.pipeline.stages.framework.runner import Runner
 from everypoint.pipeline.stages.framework.video import UNOPENED, Video
 from everypoint.trackers.windows.ranges import windows_of
@@ -183,6 +186,40 @@ def inner_steps(step: Step, size: Size = UNOPENED) -> list[Step]:
     return [one for one in fit.with_inputs() if one.stage.role is Role.EXPENSIVE]
 
 
+def _cost(step: Step) -> Cost:
+    """Of one job. Its disk space is what it needs while it runs, since afterwards only the joined model is left."""
+    size = costs.windows(step.video.size, step.options)[0]
+    # Snakemake asks again before it starts a job. By then the cuts are known, and every shot is a fit of its own.
+    planned, described = _of_fits(step, [size]), step.video.made(*step.arguments["meta"])
+    frames, cuts = _cuts(described) if described and step.part else (0, [])
+    if not cuts:
+        return planned
+    own = windows_of(frames, step.options.window_frames, cuts).of_job(*part_of(step.part))
+    return Cost(*map(max, planned, _of_fits(step, [size._replace(frames=len(window)) for window in own] or [size])))
+
+
+@functools.lru_cache(maxsize=64)  # every job of a long video asks, and the path has the key
+def _cuts(path: str) -> tuple[int, list[int]]:
+    """The number of frames and the cuts in a ``video.json``."""
+    with contextlib.suppress(ArtifactError, KeyError, TypeError):  # its own job reports that it is damaged
+        meta = atomic.read_json(path)
+        return meta["frames"], meta["cuts"]
+    return 0, []
+
+
+def _of_fits(window: Step, sizes: list[Size]) -> Cost:
+    """Of windows that are fitted one after another, each with all its stages."""
+    steps = [step for size in sizes for step in {one.identity: one for one in inner_steps(window, size)}.values()]
+    parts = [step.cost() if step.options.needs_device else _on_host(step.cost()) for step in steps]
+    parts += [_on_host(costs.frames(size, window.video.source_size._replace(frames=size.frames))) for size in sizes]
+    space = Cost(0.0, max(cost.megabytes for cost in parts), disk=sum(cost.disk for cost in parts) / len(sizes))
+    return functools.reduce(Cost.with_work_of, parts, space)
+
+
+def _on_host(cost: Cost) -> Cost:
+    return cost._replace(host=cost.seconds)
+
+
 STAGE = Stage(
     __name__,
     per="preset",
@@ -193,5 +230,8 @@ STAGE = Stage(
     inner=inner_steps,
     corrections=optimize.corrections,
     gpu_speed=60.0,
+    gpu_choice=gpu_unless_fast,
+    fits=True,
+    cost=_cost,
     imports=("everypoint.motion.fit", "everypoint.trackers.clip"),
 )

@@ -2,26 +2,18 @@
 
 from __future__ import annotations
 
-import contextlib
-import functools
 import sys
 from collections.abc import Callable
 from typing import Any
 
-from everypoint.base.artifacts import atomic
-from everypoint.config.cost import SNAKEMAKES_MB, START, Cost, Size
-from everypoint.config.features import ResNet
-from everypoint.config.trackers import ModelPreset
-from everypoint.errors import ArtifactError
+from everypoint.config.cost import SNAKEMAKES_MB, START, Cost
 from everypoint.pipeline.jobs import costs, devices
 from everypoint.pipeline.jobs.gpu_requests import NEEDED_GPUS
 from everypoint.pipeline.jobs.parts import part_of
 from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.plan.resources.gpu_use import MIN_GPU_USE, Timing, has_small_model, suits_a_cpu
 from everypoint.pipeline.plan.rule_names import with_signature
-from everypoint.pipeline.stages.framework.declaration import Input, Role, Step
-from everypoint.pipeline.stages.window import inner_steps
-from everypoint.trackers.windows.ranges import windows_of
+from everypoint.pipeline.stages.framework.declaration import GpuChoice, Input, Step
 
 FORKED_SHARE = 0.15  # of a job's start that is left with the fork server
 COPIED_BYTES_PER_SECOND = 20e6  # from a store, with the check of their hashes
@@ -65,7 +57,7 @@ class Needs:
 
     def networks(self, step: Step) -> Step | None:
         """The step that runs the networks of long tracks, if it gets a GPU."""
-        if step.stage.name != "long_tracks":
+        if "networks" not in step.stage.input_names:
             return None
         networks = self.plan.step(step.video.name, "networks", step.name)
         return networks if self.on_gpu(networks) else None
@@ -82,32 +74,23 @@ class Needs:
         if self.restores(step) or (device == "auto" and (not self._pays(step) or self._would_idle(step))):
             return False
         chosen = device == "cuda" and self._here() and devices.likely()
-        return step.uses_gpu() or (
-            chosen and step.stage.name in ("tracks", "dense", "propagate") and step.preset.uses_torch
-        )
+        return step.uses_gpu() or (chosen and step.stage.tracks and step.preset.uses_torch)
 
     def _pays(self, step: Step) -> bool:
         """Whether a GPU is worth its queue. For the short jobs of the fast presets it is not."""
-        if (stage := step.stage.name) == "features":
-            fast = isinstance(step.options, ResNet)
-        elif stage in ("networks", "appearance", "propagate"):
-            fast = not self._here()
-        elif stage in ("window", "tracks", "pseudo_depth", "surfaces", "dense"):
-            fast = isinstance(step.preset, ModelPreset) and step.preset.long_tracks is not None
-            if fast and stage == "tracks" and step.preset.refine:  # the refinement runs on the CPU
-                return False
-        else:
+        choice = step.stage.gpu_choice(step)
+        if choice is GpuChoice.ALWAYS or (choice is GpuChoice.IF_LONG_OR_LOCAL and self._here()):
             return True
-        return not fast or self.cost(step).device_seconds > costs.GPU_PAYS
+        return choice is not GpuChoice.NEVER and self.cost(step).device_seconds > costs.GPU_PAYS
 
     def _would_idle(self, step: Step) -> bool:
         """Whether a job that suits a CPU would reserve a cluster's GPU, and then hardly use it.
 
         For ``optimize``, only the size of the model counts, whatever networks the preset's other jobs run.
         """
-        if self._here() or not (step.stage.name == "networks" or step.stage.per == "preset"):
+        if self._here() or not (step.stage.part_of or step.stage.per == "preset"):
             return False
-        is_small = has_small_model(step.preset) if step.stage.name == "optimize" else suits_a_cpu(step.preset)
+        is_small = has_small_model(step.preset) if _only_fits(step) else suits_a_cpu(step.preset)
         return is_small and self._with_gpu(step, threads=1).gpu_use < MIN_GPU_USE
 
     def timing(self, step: Step, threads: int = 1) -> Timing:
@@ -122,13 +105,13 @@ class Needs:
 
     def _gpu_speed(self, step: Step) -> float:
         """The cores that a job's GPU replaces."""
-        if step.stage.name == "optimize" and has_small_model(step.preset):
+        if _only_fits(step) and has_small_model(step.preset):
             return costs.PUBLISHED_SPEED["cadex"]  # even smaller steps cannot fill a GPU any better
         return self._published_speed(step) or step.stage.gpu_speed or 1.0
 
     def _published_speed(self, step: Step) -> float | None:
         """The cores that a GPU replaces in a training whose authors report its time."""
-        if step.stage.name not in ("optimize", "window") or step.preset.long_tracks:
+        if not step.stage.fits or step.preset.long_tracks:
             return None
         return costs.PUBLISHED_SPEED.get(step.preset.model.kind)
 
@@ -163,57 +146,15 @@ class Needs:
 
     def _of_computing(self, step: Step) -> Cost:
         """The cost of a job's stage, or its share if the workflow splits that into several jobs."""
-        stage, size = step.stage, step.video.size
-        if stage.name in ("window", "join", "pseudo_depth") and step.video.count_windows(step.preset):
-            return self._of_windows(step)
         if self.networks(step):
-            return costs.chaining(size, step.options)
+            return costs.chaining(step.video.size, step.options)
         cost = step.cost()
-        if stage.role is Role.DECODING and stage.name != "frames":
-            return cost._replace(disk=cost.disk - 3 * size.frames * size.pixels)
-        if stage.per == "method" and step.part:
+        if step.stage.per == "method" and step.part:
             count = part_of(step.part)[1]
             return cost.repeated(1 / count)._replace(disk=cost.disk / count)
-        return cost._replace(seconds=0.0, start=START) if step.parts else cost
-
-    def _of_windows(self, step: Step) -> Cost:
-        """Of the jobs that fit, join and draw the models of temporal windows.
-
-        The disk space of a window is what it needs while it runs. Afterwards only the joined model is left.
-        """
-        size, count = costs.windows(step.video.size, step.preset)
-        if step.stage.name == "join":
-            disk = count * costs.optimize(size, step.preset).disk
-            return Cost(disk / 50e6, costs.PLAIN_MB, START, disk=disk)
-        if step.stage.name == "pseudo_depth":
-            one = costs.pseudo_depth(size, step.preset)
-            return Cost(count * one.seconds, one.megabytes + 2 * count * one.disk / 1e6, disk=count * one.disk)
-        # Snakemake asks again before it starts a job. By then the cuts are known, and every shot is a fit of its own.
-        planned, described = _of_fits(step, [size]), self.plan.video(step.video.name).made(*step.arguments["meta"])
-        frames, cuts = _cuts(described) if described and step.part else (0, [])
-        if not cuts:
-            return planned
-        own = windows_of(frames, step.preset.window_frames, cuts).of_job(*part_of(step.part))
-        return Cost(*map(max, planned, _of_fits(step, [size._replace(frames=len(window)) for window in own] or [size])))
+        return cost._replace(seconds=0.0, start=START) if step.parts and step.stage.outputs else cost
 
 
-@functools.lru_cache(maxsize=64)  # every job of a long video asks, and the path has the key
-def _cuts(path: str) -> tuple[int, list[int]]:
-    """The number of frames and the cuts in a ``video.json``."""
-    with contextlib.suppress(ArtifactError, KeyError, TypeError):  # its own job reports that it is damaged
-        meta = atomic.read_json(path)
-        return meta["frames"], meta["cuts"]
-    return 0, []
-
-
-def _of_fits(window: Step, sizes: list[Size]) -> Cost:
-    """Of windows that are fitted one after another, each with all its stages."""
-    steps = [step for size in sizes for step in {one.identity: one for one in inner_steps(window, size)}.values()]
-    parts = [step.cost() if step.options.needs_device else _on_host(step.cost()) for step in steps]
-    parts += [_on_host(costs.frames(size, window.video.source_size._replace(frames=size.frames))) for size in sizes]
-    space = Cost(0.0, max(cost.megabytes for cost in parts), disk=sum(cost.disk for cost in parts) / len(sizes))
-    return functools.reduce(Cost.with_work_of, parts, space)
-
-
-def _on_host(cost: Cost) -> Cost:
-    return cost._replace(host=cost.seconds)
+def _only_fits(step: Step) -> bool:
+    """Whether a job trains a model, and does not also run the stages before that."""
+    return step.stage.fits and not step.stage.inner

@@ -6,7 +6,6 @@ import functools
 import logging
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
 from everypoint.base.artifacts.folder import FolderWriter
 from everypoint.config.cost import NOTES, Cost
@@ -16,10 +15,9 @@ from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.jobs import costs
-from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, UserFile
+from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, UserFile, gpu_unless_fast
 from everypoint.pipeline.stages.framework.video import job_footage
-from everypoint.pipeline.stages.tracks import model_file
+from everypoint.pipeline.stages.tracks import open_clip, prepare_tracker
 
 VERSION = 1
 
@@ -51,17 +49,16 @@ def run(
     Videos differ in length, so frames beyond the end are left out with a warning, unless all are.
     """
     from everypoint.base.artifacts.stored_dense import save_dense
-    from everypoint.pipeline.clip.clip import Clip
 
-    prepare(device, threads, network=options.needs_device or (options.uses_torch and device != "cpu"))
+    prepare_tracker(options, device, threads)
     footage = job_footage(footage, meta, frames, entry, resized=resized or entry is None, device=device, seed=seed)
     count = footage.meta.frames
     wanted = dense.frames or ()
     chosen = [frame for frame in wanted if frame < count]
     if not chosen:
         raise InputError(f"{footage.meta.name} has none of dense.frames", f"{count} frames are used", "choose others")
-    stored: dict[str, Any] = {"model": model_file(model, imported), "flow": flow, "features": features}
-    clip, folder = Clip.of(footage, preset, options, **stored), FolderWriter(output, digest)
+    clip = open_clip(footage, preset, options, model, imported, flow=flow, features=features)
+    folder = FolderWriter(output, digest)
     for frame in chosen:
         if not folder.has(name := f"frame-{frame}.npz"):
             folder.add(name, functools.partial(save_dense, dense=clip.dense(frame)))
@@ -85,6 +82,8 @@ STAGE = Stage(
     weights=lambda step: [] if step.options.fits_model else [step.options],  # a fitted model needs none
     gpu_speed=8.0,
     needs_device=lambda step: step.options.needs_device,
+    gpu_choice=gpu_unless_fast,
+    tracks=True,
     cost=_cost,
     imports=("everypoint.trackers.clip",),
 )

@@ -19,9 +19,9 @@ from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.objects import objects_in
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, UserFile
+from everypoint.pipeline.stages.framework.declaration import GpuChoice, Role, Stage, Step, UserFile
 from everypoint.pipeline.stages.framework.video import job_footage
-from everypoint.pipeline.stages.tracks import model_file
+from everypoint.pipeline.stages.tracks import open_clip
 
 VERSION = 7
 
@@ -62,7 +62,6 @@ def run(
     )
     from everypoint.applications.propagate.result import Propagated
     from everypoint.applications.propagate.stored import RenderedLayer, layer_digest, save_rendered
-    from everypoint.pipeline.clip.clip import Clip
 
     prepare(device, threads)
     keys: dict[str, Any] = {"objects": segmentation or {}, "paint": paint}
@@ -79,8 +78,7 @@ def run(
             given = read_images({**in_use(own, video), **others}, video)
     for remark in remarks:
         events.tell("warning", text=remark)
-    stored: dict[str, Any] = {"model": model_file(model, imported), "flow": flow, "features": features}
-    clip = Clip.of(footage, preset, options, **stored, reuse=False)
+    clip = open_clip(footage, preset, options, model, imported, flow=flow, features=features, reuse=False)
     occluders = objects_in(objects, video)
     parts = [given._replace(layers=[layer]) for layer in given.layers] or [given]
     carried = [clip.carry(part, footage.config.paint, occluders) for part in parts]
@@ -111,6 +109,8 @@ STAGE = Stage(
     weights=lambda step: [step.arguments["segmentation"]] if step.arguments["paint"].mask_method == "sam2" else [],
     gpu_speed=2.0,  # as fast as its threads
     needs_device=lambda step: step.arguments["paint"].segments or step.options.needs_device,
+    gpu_choice=lambda _: GpuChoice.IF_LONG_OR_LOCAL,
+    tracks=True,
     cost=_cost,
     imports=("everypoint.trackers.clip",),
 )

@@ -27,7 +27,7 @@ UserFile = Annotated[Path, "user"]
 """The type of an argument that names a user's file or folder. A plain ``Path`` names the result of another stage."""
 
 # The arguments that say how and where a step runs, or repeat what the key of its frames covers. No key has them.
-CIRCUMSTANCES = ("output", "part", "device", "threads", "digest", "video", "preset", "shot", "resized")
+CIRCUMSTANCES = ("output", "part", "device", "threads", "digest", "video", "preset", "shot", "resized", "earlier")
 
 
 class Role(enum.Enum):
@@ -37,6 +37,15 @@ class Role(enum.Enum):
     EXPENSIVE = enum.auto()  # the store keeps it, and only other pixels of its frames outdate it
     RESULT = enum.auto()  # a data set keeps it
     PRESENTATION = enum.auto()  # shards leave these stages out
+
+
+class GpuChoice(enum.Enum):
+    """When a job that can use a GPU requests one, with ``device: auto``."""
+
+    ALWAYS = enum.auto()
+    IF_LONG = enum.auto()  # a short job would wait longer for it than it works
+    IF_LONG_OR_LOCAL = enum.auto()
+    NEVER = enum.auto()
 
 
 class Input(NamedTuple):
@@ -151,6 +160,11 @@ class Step:
         return self.stage.cost(self)
 
 
+def gpu_unless_fast(step: Step) -> GpuChoice:
+    """The ``gpu_choice`` of a stage whose jobs are short for the fast models, which learn from long tracks."""
+    return GpuChoice.IF_LONG if getattr(step.preset, "long_tracks", None) else GpuChoice.ALWAYS
+
+
 def _own_options(step: Step) -> list[Options]:
     return [step.options] if "options" in step.arguments else []
 
@@ -168,6 +182,7 @@ class Stage:
         instead_of: the stage whose result it makes in another way.
         part_of: the stage for which it prepares temporary files.
         kept: patterns of the files that the store keeps. None: the outputs and notes of an expensive stage.
+        is_large: whether a result may have gigabytes. The jobs that read it then check it, so that no plan waits.
         relabel: gives a result from the store the names of its video and preset, and derives its other files.
 
         sections: of an argument that is a whole preset, the sections that the stage reads. "" stands for all.
@@ -183,6 +198,9 @@ class Stage:
         gpu_speed: the cores that one GPU replaces in the cost's ``device_seconds``; not measured.
             None: it never uses a GPU.
         needs_device: whether a step does use one.
+        gpu_choice: when its job requests one.
+        fits: whether it trains the model of its preset, on which the speed of a GPU then depends.
+        tracks: whether it runs the tracker of its preset, which can use a GPU that the user has chosen.
         cost: of a step, with all its parts.
         imports: slow ones, which the jobs of one machine share.
         columns: the values that the first output adds to a clip's row in a data set.
@@ -197,6 +215,7 @@ class Stage:
     instead_of: str = ""
     part_of: str = ""
     kept: tuple[str, ...] | None = None
+    is_large: bool = False
     relabel: Callable[[Path, str, str], None] | None = None
 
     sections: Callable[[Step], Sequence[str]] = lambda _: ("",)
@@ -211,6 +230,9 @@ class Stage:
 
     gpu_speed: float | None = None
     needs_device: Callable[[Step], bool] = lambda _: True
+    gpu_choice: Callable[[Step], GpuChoice] = lambda _: GpuChoice.ALWAYS
+    fits: bool = False
+    tracks: bool = False
     cost: Callable[[Step], Cost] = lambda step: costs.small(step.video.size, NOTES)
     imports: tuple[str, ...] = ()
     columns: Callable[[Step, str], Mapping[str, Any]] | None = None
@@ -266,7 +288,17 @@ class Stage:
     def input_names(self) -> list[str]:
         """The arguments that name results of other stages."""
         paths = (name for name, hint in self.types.items() if Path in (hint, *type_arguments(hint)))
-        return [name for name in paths if name != "output" and name not in self.file_names]
+        return [name for name in paths if name not in CIRCUMSTANCES and name not in self.file_names]
+
+    @property
+    def loads_bundled_weights(self) -> bool:
+        """Whether it runs our trackers, whose weights ``EVERYPOINT_TRAINED`` can replace."""
+        return "everypoint.trackers.clip" in stage_named(self.whole).imports
+
+    def log_name(self, name: str, part: str = "") -> str:
+        """The name of the log of a job, without its suffix. Parts that are joined have a rule of their own."""
+        rule = f"{self.name}_part" if part and self.outputs else self.name
+        return ".".join(filter(None, (rule, name, part)))
 
     @property
     def result(self) -> str:

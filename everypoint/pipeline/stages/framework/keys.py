@@ -229,9 +229,7 @@ def _methods_of(step: Step) -> _Methods:
     files = {path: weight_file(of) for path, of in settings.items() if path.endswith("weights") and isinstance(of, str)}
     settings |= {path: video.content(file) for path, file in files.items() if file}
     digests = [video.content(path) if (path := weight_file(name)) else name for name, _ in weights]
-    if step.stage.whole in ("tracks", "long_tracks", "optimize", "propagate", "dense") and (
-        trained := os.environ.get(TRAINED)
-    ):
+    if step.stage.loads_bundled_weights and (trained := os.environ.get(TRAINED)):
         digests.append(video.content(Path(trained)))
     used = plugins_in(*(part for one in steps for part in (*one.stage.methods(one), *one.stage.weights(one))))
     plugins = {name: video.config.plugin_code.get(name) or digest() for name, digest in used.items()}

@@ -7,6 +7,7 @@ import torch
 
 from everypoint.base.artifacts.folder import sha256_of
 from everypoint.base.artifacts.matches import save_matches
+from everypoint.base.host.threads import thread_limit
 from everypoint.pipeline.stages import optimize
 from tests.stages import call
 from tests.unit.motion.training.made import camera_matches
@@ -30,15 +31,15 @@ def test_the_model_does_not_depend_on_the_number_of_threads(tmp_path):
     for threads in (1, 2):
         output = tmp_path / str(threads) / "model.pt"
         torch.set_num_threads(threads)
-        call(
-            optimize,
-            matches=str(tmp_path / "matches.npz"),
-            frames=str(frames / "frames.npy"),
-            options=preset,
-            threads=threads,
-            seed=0,
-            output=str(output),
-            device="cpu",
-        )
+        with thread_limit(threads):
+            call(
+                optimize,
+                matches=str(tmp_path / "matches.npz"),
+                frames=str(frames / "frames.npy"),
+                options=preset,
+                seed=0,
+                output=str(output),
+                device="cpu",
+            )
         models.append(sha256_of(output))
     assert len(set(models)) == 1
