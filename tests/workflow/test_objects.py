@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 from PIL import Image
 
+from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.stored_tracks import load_tracks
 from tests.unit.applications.segmentation.made import BALL, car, scene, tiny
 from tests.unit.motion.inputs.long_tracks import made
@@ -31,6 +32,15 @@ def test_objects_beside_a_video(workspace, tmp_path_factory):
     assert 'src="./clip/objects/masks/video.mp4"' in (folder.results / "report.html").read_text()
     assert (results / "cutout" / "video.webm").is_file()
     assert all(tracks.objects)
+
+    def masks():
+        rows = atomic.read_json(results / "objects.json")["objects"]
+        return {row["name"]: (results / "stored" / row["file"]).stat().st_ino for row in rows}
+
+    before = masks()
+    marks.write_text("object;t;x;y\nthing;3;28;20\n")
+    folder.finished("--until", "objects")
+    assert [name for name, inode in masks().items() if inode != before[name]] == ["thing"]
 
     marks.unlink()
     rules = set(folder.finished().rules)

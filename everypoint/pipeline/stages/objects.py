@@ -9,6 +9,7 @@ from typing import Any
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.runs.notes import noted
 from everypoint.config.applications.segmentation import Segmentation
+from everypoint.data.assets.hub import link_or_copy
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import shown
 from everypoint.pipeline.clip.footage import Footage
@@ -33,10 +34,14 @@ def run(
     frames: Path | None = None,
     shot: int = 0,
     footage: Footage | None = None,
+    earlier: Path | None = None,
 ) -> None:
-    """Write ``objects.json`` (``output``), and the results beside it."""
+    """Write ``objects.json`` (``output``), and the results beside it.
+
+    ``earlier`` is a result of the same frames, code and weights. Its masks of unchanged objects are reused.
+    """
     from everypoint.applications.segmentation.objects import save_as_results
-    from everypoint.applications.segmentation.stored import file_of
+    from everypoint.applications.segmentation.stored import file_of, files_of
     from everypoint.data.marks.reading import read_marks
 
     prepare(device, threads)
@@ -48,6 +53,11 @@ def run(
             logger.warning("%s is taken for frame %d, where this range starts, and not for frame 0", name, video.start)
         marks = read_marks(entry.objects, video, entry) if entry.objects else []
         marked = marked_objects(marks, entry.drawn_objects, video, entry, some=not shot)
+    if earlier:
+        names = [Path("stored", name) for one in marked for name in files_of(one, video, chosen)]
+        for file in (name for name in names if (earlier / name).is_file()):
+            with atomic.atomic_path(folder / file) as temporary:
+                link_or_copy(earlier / file, temporary)
     found = segmented(footage, marked, folder / "stored")
     rows = [{"number": one.number, "name": one.name, "file": file_of(one, video, chosen)} for one in marked]
     save_as_results(found, folder, cutouts=chosen.cutouts, videos=chosen.videos)

@@ -15,6 +15,7 @@ from typing import Any, get_origin
 
 from everypoint.base.artifacts.read_errors import retried
 from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
+from everypoint.base.artifacts.runs.result import documented_path
 from everypoint.base.artifacts.runs.store import Store
 from everypoint.config.base import NAMING, Method, Options, method_from, type_arguments
 from everypoint.config.trackers import Preset, parse_preset
@@ -29,7 +30,7 @@ from everypoint.pipeline.stages.framework.keys import Keys, shot_of, weight_file
 from everypoint.pipeline.stages.framework.publishing import finished_key, retire_others
 from everypoint.pipeline.stages.framework.video import CACHE, Video, source_files
 
-OF_THE_JOB = ("output", "part", "device", "threads", "digest", "video", "preset")  # which no step has as arguments
+OF_THE_JOB = ("output", "part", "device", "threads", "digest", "video", "preset", "earlier")  # no step has these
 IN_PROCESS = ("footage", "labels", "whole", "table")  # arguments that only Python can pass
 RESTORING = "the store has its result"
 
@@ -186,4 +187,14 @@ class Command:
         values |= {name: stage.as_argument(name, paths) for name, paths in self._inputs.items()}
         values |= {"output": flags.output, "part": flags.part, "device": self.job.device, "threads": flags.threads}
         values |= {"digest": Key(flags.key).of_part(flags.part).digest, "video": flags.video, "preset": flags.name}
+        if "earlier" in stage.types and not flags.force:
+            values["earlier"] = self._earlier()
         stage.call(values)
+
+    def _earlier(self) -> Path | None:
+        """The folder of the result that this one replaces, if only its options or the user's files were others."""
+        folder, wanted = documented_path(self._folder), self._derive().parts
+        if (found := load_key(folder / KEY_FILE)) is None or not found.files:
+            return None
+        shared = (found.parts.keys() | wanted.keys()) - {"options", "files"}
+        return folder if all(found.parts.get(part) == wanted.get(part) for part in shared) else None
