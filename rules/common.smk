@@ -11,6 +11,7 @@ import re
 from everypoint.pipeline.plan.finishing import write_partial_report
 from everypoint.pipeline.plan.patches.commands import EVERYPOINT
 from everypoint.pipeline.plan.resources.placement import Placement
+from everypoint.pipeline.plan.rule_names import with_signature
 from everypoint.pipeline.plan.rules import documented_pattern
 
 
@@ -23,8 +24,8 @@ wildcard_constraints:
 
 
 placement = Placement(workflow, needs)
-result, own_files = jobs.result, jobs.files
-parameters = {"everypoint": EVERYPOINT, "arguments": jobs.arguments}
+result, own_files = jobs.result, with_signature(jobs.files)
+parameters = {"everypoint": EVERYPOINT, "arguments": with_signature(jobs.arguments)}
 resources = needs.resources()
 
 

@@ -95,8 +95,8 @@ rule evaluate:
 rule publish:
     """Link the results of one video and preset to their documented paths, such as tracks/PRESET/tracks.npz."""
     input:
-        results=jobs.unpublished,
-        others=jobs.with_published,
+        results=with_signature(jobs.unpublished),
+        others=with_signature(jobs.with_published),
     output:
         "<results>/{video}/logs/publish.{preset}.done",
     log:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import inspect
 import re
 from collections.abc import Callable, Iterable
@@ -11,9 +12,10 @@ _ours: dict[str, str] = {}  # by the name in the running workflow
 
 
 def with_signature(function: Any) -> Any:
-    """Store the signature of a rule's function in it. Snakemake would derive it several times per job."""
-    function.__signature__ = inspect.signature(function)
-    return function
+    """A rule's function that has its signature stored. Snakemake would derive it several times per job."""
+    stored: Any = functools.partial(function)  # a method takes no attribute
+    stored.__signature__ = inspect.signature(function)
+    return stored
 
 
 def register_rules(names: Iterable[str], renamed: Callable[[str], str | None]) -> dict[str, str]:

@@ -18,6 +18,7 @@ from typing import Any, NamedTuple
 from snakemake.io import ancient
 
 from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
+from everypoint.data.assets.registry import registry
 from everypoint.data.video.sources.content import cached_sha256
 from everypoint.errors import InputError, ends_with_a_sentence
 from everypoint.pipeline.jobs.device import device_of_job
@@ -135,8 +136,8 @@ class Rules:
         return files + self._newer_than([f"{folder}/{name}" for name in step.stage.outputs] or [folder])
 
     def _weight_files(self, step: Step) -> Iterator[Path]:
-        has_weights = self._places.keys.of(step).parts.get("weights")
-        return filter(None, (weight_file(name) for name, _ in (weights_of(step) if has_weights else ())))
+        has_files = any(name not in registry() for name in self._places.keys.of(step).parts.get("weights", ()))
+        return filter(None, (weight_file(name) for name, _ in (weights_of(step) if has_files else ())))
 
     def _is_forced(self, step: Step) -> bool:
         """Whether the user wants a result to be computed again, or one that it is made from."""

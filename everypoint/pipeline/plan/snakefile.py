@@ -22,6 +22,7 @@ from everypoint.pipeline.plan.patches.handlers import around_the_jobs
 from everypoint.pipeline.plan.patches.importing import restore_default_target, share_memory_among_our_jobs
 from everypoint.pipeline.plan.patches.invocation import command_line, find_files_of_profiles, runs_jobs
 from everypoint.pipeline.plan.patches.logs import name_logs
+from everypoint.pipeline.plan.patches.planning import before_planning
 from everypoint.pipeline.plan.patches.provenance import leave_reruns_to_keys
 from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.plan.resources.estimate import warn_of_disk
@@ -101,6 +102,7 @@ def _prepare_driver(workflow: Any, rules: Rules, keys: dict[str, Any], source: s
     frozen.pass_on_to_jobs(workflow)
     around_the_jobs(workflow, start, end)
     if not has_shards(keys):
+        before_planning()
         recommend_shards(plan)  # now, because Snakemake will take minutes to plan so many
         deletes = bool(arguments and arguments.delete_all_output and not arguments.dryrun)
         if deletes or runs_jobs():

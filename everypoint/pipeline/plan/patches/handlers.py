@@ -7,6 +7,7 @@ from typing import Any
 
 from snakemake.scheduling.job_scheduler import JobScheduler
 
+from everypoint.pipeline.plan.patches.planning import before_scheduling
 from everypoint.pipeline.plan.rule_names import rule_of
 
 _schedule = JobScheduler.schedule
@@ -16,6 +17,7 @@ def around_the_jobs(workflow: Any, start: Callable[[], None], end: Callable[[], 
     """Call these before the driver of this workflow schedules its jobs and afterwards, if some of them are ours."""
 
     def schedule(scheduler: Any) -> Any:
+        before_scheduling(scheduler.workflow)
         if scheduler.workflow is not workflow or workflow.dryrun or not any(map(rule_of, workflow.dag.needrun_jobs())):
             return _schedule(scheduler)
         start()
