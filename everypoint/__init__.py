@@ -3,7 +3,8 @@
 ``everypoint.track("clip.mp4", [(0, 320, 240)])`` returns tracks as arrays; see :mod:`everypoint.api`.
 
 The folders follow the pipeline: config, base, data, correspondences, evaluate, trackers, motion, applications,
-pipeline, pips_training and interfaces. Each imports only from those before it, and its ``__init__.py`` is a guide.
+dataset, pipeline, pips_training and interfaces. Each imports only from those before it, and its ``__init__.py`` is a
+guide.
 """
 
 from __future__ import annotations
@@ -29,10 +30,10 @@ if TYPE_CHECKING:
     from everypoint.applications.segmentation.objects import Objects
     from everypoint.base.artifacts.points import Corrections
     from everypoint.data.video.sources.listed_clip import ListedClip
+    from everypoint.dataset.dataset import Dataset, open_dataset
     from everypoint.fitted import Model, fit, load_model
     from everypoint.motion.training.plugins import TrainingBatch
     from everypoint.motion.training.video import TrainingVideo
-    from everypoint.pipeline.dataset.dataset import Dataset, open_dataset
     from everypoint.pipeline.plan.lists.selection import list_clips
     from everypoint.stream import Positions, Stream
 
@@ -66,7 +67,7 @@ __all__ = [
 ]
 _MODULES = {  # of the names that api.py does not load
     "Corrections": "base.artifacts.points",
-    "Dataset": "pipeline.dataset.dataset",
+    "Dataset": "dataset.dataset",
     "ListedClip": "data.video.sources.listed_clip",
     "Model": "fitted",
     "Objects": "applications.segmentation.objects",
@@ -78,7 +79,7 @@ _MODULES = {  # of the names that api.py does not load
     "fit": "fitted",
     "list_clips": "pipeline.plan.lists.selection",
     "load_model": "fitted",
-    "open_dataset": "pipeline.dataset.dataset",
+    "open_dataset": "dataset.dataset",
 }
 
 

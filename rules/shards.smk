@@ -73,7 +73,7 @@ onsuccess:
 
 
 onerror:
-    from everypoint.pipeline.shards.report import write_partial_report
+    from everypoint.dataset.report import write_partial_report
 
     write_partial_report(needs.results, needs.report_options())
     needs.end(failed=True)

@@ -23,6 +23,7 @@ ORDERS = {
         "motion",
         "applications",
         "results",
+        "dataset",
         "pipeline",
         "api pips_training stream",
         "fitted",
@@ -74,11 +75,11 @@ ORDERS = {
         "imported planes",
     ),
     "everypoint.applications": ("measure", "reconstruction", "exports report", "segmentation", "propagate"),
-    "everypoint.pipeline": ("dataset jobs", "clip", "stages", "plan", "shards"),
+    "everypoint.pipeline": ("jobs", "clip", "stages", "plan", "shards"),
     "everypoint.interfaces": ("commands napari_plugin viewer",),
 }
 # The packages from which everypoint/__init__.py offers names.
-OFFERED = ("api", "applications", "base", "data", "fitted", "motion", "pipeline", "stream")
+OFFERED = ("api", "applications", "base", "data", "dataset", "fitted", "motion", "pipeline", "stream")
 
 
 def module_of(path: str) -> str:

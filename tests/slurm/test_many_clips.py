@@ -9,7 +9,7 @@ import pytest
 
 import everypoint
 from everypoint.base.artifacts.journal import read_records
-from everypoint.pipeline.dataset.layout import Layout
+from everypoint.dataset.layout import Layout
 from tests.slurm.cluster import NODES
 from tests.workflow.conftest import add_mp4, frames_of, sha256
 

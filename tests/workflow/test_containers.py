@@ -9,7 +9,7 @@ import pandas
 import pytest
 
 import everypoint
-from everypoint.pipeline.dataset.unpacking import unpack_clip
+from everypoint.dataset.unpacking import unpack_clip
 from tests.unit.data.video import containers
 from tests.unit.data.video.clips import pattern
 from tests.workflow.conftest import ROOT

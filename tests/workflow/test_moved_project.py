@@ -5,10 +5,10 @@ import shutil
 import pytest
 
 import everypoint
+from everypoint.dataset.unpacking import unpack_clip
 from everypoint.interfaces.viewer.document.items import Change
 from everypoint.interfaces.viewer.opened import Opened
 from everypoint.interfaces.viewer.videos import find_videos
-from everypoint.pipeline.dataset.unpacking import unpack_clip
 from tests.workflow.conftest import Workflow, add_mp4, frames_of
 
 pytestmark = pytest.mark.slow

@@ -151,6 +151,14 @@ def counted(items: Sequence[Any], label: str, unit: str, logger: logging.Logger)
             progress.advance()
 
 
+def amount(number: float) -> str:
+    """Bytes for people: ``423 MB``."""
+    for unit, size in (("TB", 1e12), ("GB", 1e9)):
+        if number >= size:
+            return f"{number / size:.3g} {unit}"
+    return f"{number / 1e6:.1f} MB" if number < 9.95e6 else f"{number / 1e6:.0f} MB"
+
+
 def duration(seconds: float) -> str:
     """A duration as a short text.
 

@@ -17,8 +17,8 @@ from everypoint.config.applications.exports import (
     STMAP,
     TAPVID3D,
 )
+from everypoint.dataset.layout import is_dataset
 from everypoint.errors import InputError
-from everypoint.pipeline.dataset.layout import is_dataset
 
 if TYPE_CHECKING:
     from everypoint.base.artifacts.stored_tracks import Tracks
@@ -158,7 +158,7 @@ def _source_tracks(arguments: argparse.Namespace) -> Tracks:
 
     if arguments.clip is None:
         return load_tracks(arguments.source)
-    from everypoint.pipeline.dataset.dataset import open_dataset
+    from everypoint.dataset.dataset import open_dataset
 
     return open_dataset(arguments.source, arguments.preset)[arguments.clip].unrolled()
 

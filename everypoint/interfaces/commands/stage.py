@@ -69,7 +69,7 @@ def _shard(parser: argparse.ArgumentParser, words: Sequence[str]) -> None:
     parser.add_argument("--report", type=json.loads, help="the options of the report, to write that instead")
     flags = parser.parse_args(words)
     own = job.job_of(flags, "report" if flags.report else "tracks", outputs=[Path(flags.output)])
-    module = importlib.import_module(f"everypoint.pipeline.shards.{'report' if flags.report else 'job'}")
+    module = importlib.import_module("everypoint.dataset.report" if flags.report else "everypoint.pipeline.shards.job")
     more: dict[str, Any] = (
         {"report": flags.report} if flags.report else {"device": own.device, "threads": flags.threads}
     )

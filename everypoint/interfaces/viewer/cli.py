@@ -69,15 +69,15 @@ def run(arguments: argparse.Namespace) -> None:
 
 def _path(arguments: argparse.Namespace) -> Path:
     """What the user has named or meant, or a temporary folder with the results of one clip of a data set."""
+    from everypoint.dataset.layout import is_dataset
     from everypoint.interfaces.viewer.meant import results_meant
-    from everypoint.pipeline.dataset.layout import is_dataset
 
     path = results_meant(arguments.path, of_project=shown_frames(arguments) is None) or arguments.path
     if arguments.clip is None and not is_dataset(path):
         return path
     import tempfile
 
-    from everypoint.pipeline.dataset.unpacking import unpack_clip
+    from everypoint.dataset.unpacking import unpack_clip
 
     _temporary.append(folder := tempfile.TemporaryDirectory(prefix="everypoint-", ignore_cleanup_errors=True))
     return unpack_clip(path, arguments.clip, Path(folder.name))

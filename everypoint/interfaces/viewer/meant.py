@@ -8,9 +8,9 @@ from pathlib import Path
 from everypoint.data.video.paths import VIDEO_SUFFIXES, names_in, shown
 from everypoint.data.video.sources.beside import SLEAP
 from everypoint.data.video.sources.recorded import SOURCES
+from everypoint.dataset.layout import ASSIGNMENT, MADE, is_dataset
 from everypoint.errors import InputError, some
 from everypoint.pipeline.clip.runs import is_results
-from everypoint.pipeline.dataset.layout import ASSIGNMENT, MADE, is_dataset
 
 OF_A_RUN = {*MADE, SOURCES, ASSIGNMENT, "report.html", "report", "metrics.csv", "run-options.json", "config.yaml"}
 

@@ -13,8 +13,8 @@ from everypoint.base.artifacts.object_files import remove_objects
 from everypoint.base.artifacts.runs.heartbeat import beating
 from everypoint.base.artifacts.runs.run_options import save_run_options
 from everypoint.data.video.sources.recorded import SOURCES, RecordedSource, read_sources, write_sources
+from everypoint.dataset import layout
 from everypoint.errors import InputError, ResourceError, ends_with_a_sentence
-from everypoint.pipeline.dataset import layout
 from everypoint.pipeline.plan.plan import Plan
 
 LOCK = ".everypoint.lock"

@@ -14,9 +14,9 @@ from typing import Any, cast
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.host import progress
+from everypoint.dataset.clip_tables import Row, listed_columns
+from everypoint.dataset.layout import DONE, FAILED, UNFINISHED, Layout
 from everypoint.errors import ResourceError, some
-from everypoint.pipeline.dataset.clip_tables import Row, listed_columns
-from everypoint.pipeline.dataset.layout import DONE, FAILED, UNFINISHED, Layout
 from everypoint.pipeline.plan.lists.naming import source_text
 from everypoint.pipeline.plan.shards.orders import Order
 from everypoint.pipeline.plan.shards.stored import last_try

@@ -22,10 +22,10 @@ from everypoint.base.artifacts.journal import Journal, Record
 from everypoint.base.artifacts.read_errors import unless_damaged
 from everypoint.base.artifacts.runs.set_aside import set_aside_damaged
 from everypoint.base.artifacts.stored_tracks import Tracks, load_tracks, stored_arrays
-from everypoint.pipeline.dataset.clip_tables import SCHEMA, Row, read_table, result_key, write_table
-from everypoint.pipeline.dataset.layout import DONE, UNFINISHED, Layout
-from everypoint.pipeline.dataset.stage_tables import Columns, read_columns, stage_file, write_columns
-from everypoint.pipeline.dataset.track_files import CLIPS_PER_FILE, keys_in, read_tracks, write_tracks
+from everypoint.dataset.clip_tables import SCHEMA, Row, read_table, result_key, write_table
+from everypoint.dataset.layout import DONE, UNFINISHED, Layout
+from everypoint.dataset.stage_tables import Columns, read_columns, stage_file, write_columns
+from everypoint.dataset.track_files import CLIPS_PER_FILE, keys_in, read_tracks, write_tracks
 from everypoint.pipeline.plan.shards.stored import is_modified, previous_path, stored_stages
 from everypoint.pipeline.stages.framework.declaration import all_stages
 

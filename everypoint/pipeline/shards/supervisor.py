@@ -8,9 +8,9 @@ from pathlib import Path
 from everypoint.base.artifacts.runs.scratch import scratch_folder
 from everypoint.base.host import system
 from everypoint.base.host.worker import Worker, WorkerEndedError
+from everypoint.dataset.clip_tables import Row
+from everypoint.dataset.layout import DONE, FAILED, UNFINISHED
 from everypoint.errors import ResourceError, shown
-from everypoint.pipeline.dataset.clip_tables import Row
-from everypoint.pipeline.dataset.layout import DONE, FAILED, UNFINISHED
 from everypoint.pipeline.plan.shards.orders import Order, encoded
 from everypoint.pipeline.plan.shards.tasks import Task
 

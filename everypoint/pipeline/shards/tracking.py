@@ -20,11 +20,11 @@ from everypoint.config.variants import runs_of
 from everypoint.data.video.decoding.decode import STILL_FPS
 from everypoint.data.video.lazy import LazyFrames
 from everypoint.data.video.sources.content import content_of
+from everypoint.dataset.clip_tables import columns_of
+from everypoint.dataset.layout import FAILED
 from everypoint.errors import InputError, TrainingError, shown
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.opening import open_footage
-from everypoint.pipeline.dataset.clip_tables import columns_of
-from everypoint.pipeline.dataset.layout import FAILED
 from everypoint.pipeline.jobs.device import prepare
 from everypoint.pipeline.plan.shards.tasks import Task
 from everypoint.pipeline.stages import shots

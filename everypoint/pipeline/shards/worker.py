@@ -17,8 +17,8 @@ from everypoint.base.artifacts.runs import notes
 from everypoint.base.host.worker import Notify
 from everypoint.base.networks.reuse import keeping_networks
 from everypoint.config.extensions.failures import plugin_failure
+from everypoint.dataset.layout import DONE, FAILED, UNFINISHED
 from everypoint.errors import EverypointError, InputError, ResourceError, TrainingError, shown
-from everypoint.pipeline.dataset.layout import DONE, FAILED, UNFINISHED
 from everypoint.pipeline.jobs import memory
 from everypoint.pipeline.plan.shards.orders import decoded, encoded
 from everypoint.pipeline.plan.shards.tasks import Task

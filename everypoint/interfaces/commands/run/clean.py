@@ -18,11 +18,11 @@ from everypoint.base.artifacts.runs.result import KEYED
 from everypoint.base.artifacts.runs.scratch import remove_abandoned
 from everypoint.base.artifacts.runs.set_aside import FOLDER, remove
 from everypoint.base.artifacts.runs.store import REPLACED, USERS, Store
+from everypoint.base.host.progress import amount
 from everypoint.data.video.cache import recall
+from everypoint.dataset.assignment import Assignment
+from everypoint.dataset.layout import is_dataset
 from everypoint.errors import InputError, ResourceError, shown, some
-from everypoint.pipeline.dataset.assignment import Assignment
-from everypoint.pipeline.dataset.layout import is_dataset
-from everypoint.pipeline.plan.resources.estimate import amount
 from everypoint.pipeline.plan.results import SOURCES, check_free
 from everypoint.pipeline.stages.framework.declaration import all_stages
 

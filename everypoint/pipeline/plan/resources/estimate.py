@@ -11,6 +11,7 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple
 
 from everypoint.base.artifacts.atomic import free_bytes
+from everypoint.base.host.progress import amount
 from everypoint.config.flow import count_pairs
 from everypoint.errors import some
 from everypoint.pipeline.jobs import costs
@@ -203,14 +204,6 @@ def _by_stage(jobs: Iterable[JobEstimate]) -> str:
         stages[job.stage] += job.work.bytes
     shown = [f"{stage} {amount(value)}" for stage, value in stages.most_common() if value >= 1e5]
     return ", ".join(shown) or "hardly anything"
-
-
-def amount(number: float) -> str:
-    """Bytes for people: ``423 MB``."""
-    for unit, size in (("TB", 1e12), ("GB", 1e9)):
-        if number >= size:
-            return f"{number / size:.3g} {unit}"
-    return f"{number / 1e6:.1f} MB" if number < 9.95e6 else f"{number / 1e6:.0f} MB"
 
 
 def hours(one: Work) -> str:

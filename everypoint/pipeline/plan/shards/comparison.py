@@ -9,11 +9,11 @@ from typing import Any, NamedTuple
 
 from everypoint.base.artifacts.journal import read_records
 from everypoint.base.artifacts.read_errors import unless_damaged
+from everypoint.dataset.clip_tables import Row, listed_columns, read_table
+from everypoint.dataset.layout import DONE, Layout
+from everypoint.dataset.stage_tables import stage_file
+from everypoint.dataset.superseded import Superseded
 from everypoint.errors import some
-from everypoint.pipeline.dataset.clip_tables import Row, listed_columns, read_table
-from everypoint.pipeline.dataset.layout import DONE, Layout
-from everypoint.pipeline.dataset.stage_tables import stage_file
-from everypoint.pipeline.dataset.superseded import Superseded
 from everypoint.pipeline.plan import changes
 from everypoint.pipeline.plan.display.view import count
 from everypoint.pipeline.plan.shards import stored

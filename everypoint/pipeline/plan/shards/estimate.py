@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from everypoint.base.artifacts.atomic import free_bytes
-from everypoint.base.host.progress import duration
+from everypoint.base.host.progress import amount, duration
 from everypoint.base.host.system import processors
 from everypoint.config.cost import START_TORCH, Cost
 from everypoint.config.user import VideoOptions
@@ -22,7 +22,7 @@ from everypoint.pipeline.jobs import devices
 from everypoint.pipeline.plan.display.view import count
 from everypoint.pipeline.plan.make import CACHE
 from everypoint.pipeline.plan.plan import Plan
-from everypoint.pipeline.plan.resources.estimate import KEY_FRAMES_NOTE, Work, amount, hours, with_inputs
+from everypoint.pipeline.plan.resources.estimate import KEY_FRAMES_NOTE, Work, hours, with_inputs
 from everypoint.pipeline.plan.resources.gpu_use import MIN_GPU_USE, Timing, gpu_lines, suits_a_cpu
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.resources.points import count_points

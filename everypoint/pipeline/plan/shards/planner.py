@@ -18,12 +18,12 @@ from everypoint.base.artifacts.runs.run_options import save_run_options
 from everypoint.config.user import Config
 from everypoint.config.variants import Run, depth_folders, runs_of
 from everypoint.data.video.sources.discover import Entry, without_priors
+from everypoint.dataset.assignment import Assignment
+from everypoint.dataset.clip_tables import Row
+from everypoint.dataset.layout import DONE, Layout, presets_in
+from everypoint.dataset.superseded import Superseded
 from everypoint.errors import ConfigError, InputError, some
 from everypoint.pipeline.clip.runs import parent_of
-from everypoint.pipeline.dataset.assignment import Assignment
-from everypoint.pipeline.dataset.clip_tables import Row
-from everypoint.pipeline.dataset.layout import DONE, Layout, presets_in
-from everypoint.pipeline.dataset.superseded import Superseded
 from everypoint.pipeline.plan import changes
 from everypoint.pipeline.plan.combinations import check_combinations
 from everypoint.pipeline.plan.lists.moves import KnownSource, moved_sources

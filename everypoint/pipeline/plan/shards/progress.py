@@ -12,7 +12,7 @@ from typing import NamedTuple
 from everypoint.base.artifacts.journal import read_records
 from everypoint.base.artifacts.runs import events
 from everypoint.base.host.progress import LOG_SECONDS
-from everypoint.pipeline.dataset.layout import UNFINISHED
+from everypoint.dataset.layout import UNFINISHED
 from everypoint.pipeline.plan.display.view import roughly
 
 POLL_SECONDS = 2.0  # for a live terminal; a log gets one line per minute

@@ -10,9 +10,9 @@ from typing import Any
 
 from everypoint.base.artifacts.read_errors import retried
 from everypoint.base.artifacts.runs.store import REPLACED, Store
+from everypoint.dataset.layout import Layout
+from everypoint.dataset.stage_tables import stages_in
 from everypoint.errors import ArtifactError
-from everypoint.pipeline.dataset.layout import Layout
-from everypoint.pipeline.dataset.stage_tables import stages_in
 from everypoint.pipeline.stages.framework.declaration import all_stages
 
 PARQUET_END = b"PAR1"

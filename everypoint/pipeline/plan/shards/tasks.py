@@ -24,7 +24,7 @@ from everypoint.data.video.datasets.registry import reader_of, with_protocol_siz
 from everypoint.data.video.paths import is_image_name, names_in
 from everypoint.data.video.sources.content import content_of
 from everypoint.data.video.sources.discover import Entry
-from everypoint.pipeline.dataset.layout import FAILED, UNFINISHED
+from everypoint.dataset.layout import FAILED, UNFINISHED
 from everypoint.pipeline.plan.lists.selection import options_of, with_clocks
 from everypoint.pipeline.stages.chain import Chain
 from everypoint.pipeline.stages.framework.declaration import Step

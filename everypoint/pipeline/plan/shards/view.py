@@ -43,7 +43,7 @@ class ShardView(View):
             self.say(progress_line(self._clips), now)
 
     def summarise(self, now: float) -> None:
-        from everypoint.pipeline.dataset.summary import summary_lines  # which runs without shards do not load
+        from everypoint.dataset.summary import summary_lines  # which runs without shards do not load
 
         self.say(f"\nDone in {duration(now - self._started)}." if self._clips else "Nothing to do.")
         for line in summary_lines(Path(self.status.results), self._totals):

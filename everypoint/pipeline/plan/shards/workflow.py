@@ -17,15 +17,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from everypoint.base.artifacts import atomic
-from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.base.artifacts.runs import events
 from everypoint.base.artifacts.runs.result import record_path
 from everypoint.config.cost import PLAIN_MB, Cost
 from everypoint.config.load import parse_config
 from everypoint.config.variants import versioned_runs
-from everypoint.data.video.cache import recall, stamp_of
+from everypoint.data.video.cache import recall
+from everypoint.dataset.layout import Layout, report_state, work_folder
 from everypoint.errors import ArtifactError, ends_with_a_sentence
-from everypoint.pipeline.dataset.layout import Layout, work_folder
 from everypoint.pipeline.plan import changes
 from everypoint.pipeline.plan.display.view import count
 from everypoint.pipeline.plan.driver import check_folder
@@ -195,7 +194,7 @@ class ShardRun(ShardNeeds):
 
     def end(self, *, failed: bool) -> None:
         """After the last job: tell what was made, and why jobs have failed."""
-        from everypoint.pipeline.dataset.summary import summary_lines
+        from everypoint.dataset.summary import summary_lines
 
         if self._counter is None:
             return
@@ -230,12 +229,6 @@ def _forced_stages() -> set[str]:
     stages, arguments = all_stages(), command_line()
     names = stages if getattr(arguments, "forceall", False) else map(our_name, getattr(arguments, "forcerun", ()) or ())
     return {stages[name].whole for name in names if name in stages}
-
-
-def report_state(results: Path, options: dict[str, Any]) -> str:
-    """A digest of all that the report shows."""
-    layouts = [Layout(results, preset) for preset in options["totals"]]
-    return fingerprint_of([options, [stamp_of(of.table(shard))[:2] for of in layouts for shard in of.shards()]])[:16]
 
 
 @ends_with_a_sentence()

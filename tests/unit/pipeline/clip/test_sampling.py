@@ -9,7 +9,7 @@ import everypoint
 from everypoint.config.sections import QueryOptions
 from everypoint.errors import EverypointError
 from everypoint.pipeline.clip.random_points import random_queries
-from tests.unit.pipeline.dataset.made import npz_bytes, write_shard
+from tests.unit.dataset.made import npz_bytes, write_shard
 
 SIDE, TOP, SPEED = 32, 32, 2
 

@@ -5,7 +5,7 @@ from pathlib import Path
 from unittest import mock
 
 from everypoint.config.load import parse_config
-from everypoint.pipeline.dataset.layout import Layout
+from everypoint.dataset.layout import Layout
 from everypoint.pipeline.plan.shards.orders import Order
 from everypoint.pipeline.plan.shards.planner import plan_shards
 from everypoint.pipeline.plan.shards.workflow import NO_DEMAND

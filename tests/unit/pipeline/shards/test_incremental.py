@@ -15,20 +15,20 @@ import everypoint
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.journal import Journal
 from everypoint.config.load import parse_config
+from everypoint.dataset.layout import Layout
+from everypoint.dataset.report import write_report
+from everypoint.dataset.sources import entry_of
 from everypoint.errors import EverypointError, InputError, ResourceError
 from everypoint.interfaces.commands.run.clean import clean
-from everypoint.pipeline.dataset.layout import Layout
-from everypoint.pipeline.dataset.sources import entry_of
 from everypoint.pipeline.plan.shards.orders import Order
 from everypoint.pipeline.plan.shards.planner import plan_shards
 from everypoint.pipeline.plan.shards.progress import ClipCounter, WatchedJob, progress_line
 from everypoint.pipeline.plan.shards.workflow import NO_DEMAND
 from everypoint.pipeline.shards import store, supervisor
 from everypoint.pipeline.shards.job import track_shard
-from everypoint.pipeline.shards.report import write_report
 from everypoint.pipeline.shards.tracking import columns_of
 from everypoint.pipeline.stages import tracks as tracks_stage
-from tests.unit.pipeline.dataset.made import npz_bytes, random_tracks, write_shard
+from tests.unit.dataset.made import npz_bytes, random_tracks, write_shard
 from tests.workflow.conftest import add_mp4, frames_of
 
 KEYS = {"methods": ["draft"], "shards": {"size": 3}, "queries": {"grid": 2}}

@@ -4,12 +4,12 @@ import pytest
 
 import everypoint
 from everypoint.config.load import parse_config
+from everypoint.dataset import report
 from everypoint.pipeline.plan.shards.planner import plan_shards
-from everypoint.pipeline.shards import report
 from everypoint.pipeline.shards.tracking import ClipRunner
 from tests.unit.applications.segmentation.made import ByColour, saved
+from tests.unit.dataset.made import npz_bytes, write_shard
 from tests.unit.pipeline.clip.made import BOX, FRAMES, video
-from tests.unit.pipeline.dataset.made import npz_bytes, write_shard
 
 pytestmark = pytest.mark.slow
 

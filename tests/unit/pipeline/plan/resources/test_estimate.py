@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 
 from everypoint.__main__ import main
+from everypoint.base.host.progress import amount
 from everypoint.config.cost import START_TORCH
 from everypoint.pipeline.plan.make import make_plan
 from everypoint.pipeline.plan.resources import estimate
@@ -139,7 +140,7 @@ def test_with_shards_it_has_the_same_work_in_a_few_lines(videos, capsys):
     ("number", "shown"), [(0, "0.0 MB"), (423e6, "423 MB"), (9.96e6, "10 MB"), (1.76e9, "1.76 GB"), (2.3e14, "230 TB")]
 )
 def test_bytes_for_people(number, shown):
-    assert estimate.amount(number) == shown
+    assert amount(number) == shown
 
 
 # ------------------------------------------------------------------------------------------------ the command

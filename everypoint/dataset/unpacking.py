@@ -15,10 +15,10 @@ from everypoint.base.artifacts.stored_tracks import Tracks, save_tracks
 from everypoint.base.artifacts.video import VideoMeta, write_meta, write_video
 from everypoint.data.video.decoding.decode import stream_frames
 from everypoint.data.video.sources.recorded import RecordedSource, write_sources
+from everypoint.dataset import sources
+from everypoint.dataset.dataset import open_dataset
+from everypoint.dataset.layout import presets_in
 from everypoint.errors import InputError, shown
-from everypoint.pipeline.dataset import sources
-from everypoint.pipeline.dataset.dataset import open_dataset
-from everypoint.pipeline.dataset.layout import presets_in
 
 
 def unpack_clip(results: Path, name: str | None, folder: Path) -> Path:

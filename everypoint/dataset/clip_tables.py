@@ -13,9 +13,9 @@ import pyarrow as pa
 from everypoint.base.artifacts.horizons import clip_frames, inside_clip
 from everypoint.base.artifacts.stored_tracks import Tracks
 from everypoint.data.video.sources.discover import Entry
-from everypoint.pipeline.dataset.layout import Layout
-from everypoint.pipeline.dataset.listed_columns import GIVEN_NAME, common_schema, conform, expand
-from everypoint.pipeline.dataset.parquet import reading, writing
+from everypoint.dataset.layout import Layout
+from everypoint.dataset.listed_columns import GIVEN_NAME, common_schema, conform, expand
+from everypoint.dataset.parquet import reading, writing
 
 Row = dict[str, Any]
 MOVING_SPREAD = 10**0.5 / 128  # of the frame's height; ATM's threshold is a variance of 10 in frames of 128 pixels

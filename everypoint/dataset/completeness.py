@@ -10,10 +10,10 @@ import pyarrow as pa
 from everypoint.base.artifacts.runs.run_options import load_run_options
 from everypoint.config.variants import runs_of
 from everypoint.data.video.sources.names import SHOT
+from everypoint.dataset.assignment import Clips
+from everypoint.dataset.clip_tables import SCHEMA, Row, joined
+from everypoint.dataset.layout import ASSIGNMENT, DONE, UNFINISHED, Layout
 from everypoint.errors import shown, some
-from everypoint.pipeline.dataset.assignment import Clips
-from everypoint.pipeline.dataset.clip_tables import SCHEMA, Row, joined
-from everypoint.pipeline.dataset.layout import ASSIGNMENT, DONE, UNFINISHED, Layout
 
 NO_ROW = "its shard has not finished, or the table of that shard is missing"
 NO_TRACKS = "its file of tracks is missing"

@@ -11,12 +11,12 @@ import pytest
 import everypoint
 from everypoint.__main__ import main
 from everypoint.base.artifacts.stored_tracks import save_tracks
+from everypoint.dataset import clip_tables, parquet, track_files
+from everypoint.dataset.layout import Layout
+from everypoint.dataset.summary import by_cause
 from everypoint.errors import ArtifactError, InputError
-from everypoint.pipeline.dataset import clip_tables, parquet, track_files
-from everypoint.pipeline.dataset.layout import Layout
-from everypoint.pipeline.dataset.summary import by_cause
 from tests.shared import ROOT
-from tests.unit.pipeline.dataset.made import npz_bytes, random_tracks, write_shard
+from tests.unit.dataset.made import npz_bytes, random_tracks, write_shard
 
 CLIPS = {"a": random_tracks("a", 3, 5), "b": random_tracks("b", 7, 2, extras=True), "c": random_tracks("c", 2, 1)}
 

@@ -5,6 +5,8 @@
 * ``dataset.Dataset`` is what users hold, and ``batches`` collates its clips for torch.
 * ``video_folders`` reads the results of a run without shards as such a data set.
 * ``summary`` counts clips and groups failures. ``sources`` decodes a clip's frames again.
+* ``report`` writes the page of a whole data set.
 
-``plan/shards/`` decides what is computed, and ``shards/`` computes it.
+It imports the folders from ``config`` to ``applications``. ``pipeline/plan/shards/`` decides what is computed, and
+``pipeline/shards/`` computes it.
 """

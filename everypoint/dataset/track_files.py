@@ -18,11 +18,11 @@ import pyarrow as pa
 
 from everypoint.base.artifacts.horizons import frame_numbers, inside_clip, padded
 from everypoint.base.artifacts.stored_tracks import Tracks
+from everypoint.dataset.clip_tables import result_key
+from everypoint.dataset.layout import Layout
+from everypoint.dataset.listed_columns import conform
+from everypoint.dataset.parquet import reading, writing
 from everypoint.errors import ArtifactError, shown
-from everypoint.pipeline.dataset.clip_tables import result_key
-from everypoint.pipeline.dataset.layout import Layout
-from everypoint.pipeline.dataset.listed_columns import conform
-from everypoint.pipeline.dataset.parquet import reading, writing
 
 CLIPS_PER_FILE = 50
 ROWS_PER_GROUP = 2**20

@@ -16,8 +16,8 @@ import pyarrow.compute as pc
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.runs.key import Key
 from everypoint.data.video.cache import recall
+from everypoint.dataset.layout import DONE, UNFINISHED, Layout
 from everypoint.errors import some
-from everypoint.pipeline.dataset.layout import DONE, UNFINISHED, Layout
 
 logger = logging.getLogger(__name__)
 

@@ -33,18 +33,16 @@ from everypoint.applications.report.scores import Means, means_of
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.horizons import for_display
 from everypoint.base.artifacts.stored_tracks import csv_cell
-from everypoint.base.host.progress import duration
+from everypoint.base.host.progress import amount, duration
 from everypoint.config.sections import OverlayOptions
 from everypoint.data.video.decoding.decode import read_frames
 from everypoint.data.video.writing.encode import write_mp4
+from everypoint.dataset import sources
+from everypoint.dataset.clip_tables import Row, read_tables, unify_tables
+from everypoint.dataset.layout import DONE, FAILED, UNFINISHED, Layout, report_state
+from everypoint.dataset.summary import by_cause, further_shots
+from everypoint.dataset.track_files import read_tracks, unify_tracks
 from everypoint.errors import EverypointError
-from everypoint.pipeline.dataset import sources
-from everypoint.pipeline.dataset.clip_tables import Row, read_tables, unify_tables
-from everypoint.pipeline.dataset.layout import DONE, FAILED, UNFINISHED, Layout
-from everypoint.pipeline.dataset.summary import by_cause, further_shots
-from everypoint.pipeline.dataset.track_files import read_tracks, unify_tracks
-from everypoint.pipeline.plan.resources.estimate import amount
-from everypoint.pipeline.plan.shards.workflow import report_state
 
 MAX_CAUSES, NAMES_PER_CAUSE = 50, 20
 OVERLAY_FRAMES, OVERLAY_SIDE_PX, OVERLAY_CRF = 96, 480, 28

@@ -14,10 +14,10 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
+from everypoint.dataset.clip_tables import result_key
+from everypoint.dataset.layout import Layout
+from everypoint.dataset.parquet import reading, writing
 from everypoint.errors import ArtifactError, shown
-from everypoint.pipeline.dataset.clip_tables import result_key
-from everypoint.pipeline.dataset.layout import Layout
-from everypoint.pipeline.dataset.parquet import reading, writing
 
 Columns = dict[str, np.ndarray]
 

@@ -7,8 +7,8 @@ from pathlib import Path
 import numpy as np
 
 from everypoint.base.artifacts.stored_tracks import Tracks
-from everypoint.pipeline.dataset.clip_tables import columns_of
-from everypoint.pipeline.dataset.layout import Layout
+from everypoint.dataset.clip_tables import columns_of
+from everypoint.dataset.layout import Layout
 from everypoint.pipeline.shards.store import ShardStore
 
 

@@ -20,20 +20,20 @@ from numpy.typing import ArrayLike
 from everypoint.base.artifacts.runs.run_options import load_run_options
 from everypoint.base.artifacts.stored_tracks import Tracks as StoredTracks
 from everypoint.data.video.sources.names import safe_name
+from everypoint.dataset import sources
+from everypoint.dataset.assignment import Assignment
+from everypoint.dataset.clip_tables import read_tables
+from everypoint.dataset.completeness import with_missing_clips, with_present_sources
+from everypoint.dataset.layout import DONE, Layout, is_dataset, presets_in
+from everypoint.dataset.stage_tables import read_columns, stages_in
+from everypoint.dataset.superseded import without_superseded
+from everypoint.dataset.track_files import read_tracks
+from everypoint.dataset.video_folders import VideoFolders, tracked_presets
 from everypoint.errors import InputError, nearest, shown
-from everypoint.pipeline.dataset import sources
-from everypoint.pipeline.dataset.assignment import Assignment
-from everypoint.pipeline.dataset.clip_tables import read_tables
-from everypoint.pipeline.dataset.completeness import with_missing_clips, with_present_sources
-from everypoint.pipeline.dataset.layout import DONE, Layout, is_dataset, presets_in
-from everypoint.pipeline.dataset.stage_tables import read_columns, stages_in
-from everypoint.pipeline.dataset.superseded import without_superseded
-from everypoint.pipeline.dataset.track_files import read_tracks
-from everypoint.pipeline.dataset.video_folders import VideoFolders, tracked_presets
 from everypoint.results import Tracks
 
 if TYPE_CHECKING:
-    from everypoint.pipeline.dataset.batches import Batch
+    from everypoint.dataset.batches import Batch
 
 NEEDED = ["name", "source", "shard", "part", "frames", "points", "height", "width", "fps", "meta"]
 NEEDED += ["content", "options", "version", "member", "listed"]
@@ -183,7 +183,7 @@ class Dataset:
         [B, N, 3], ``frame_size`` [B, 2] and the list ``name``. Padding is zero, and ``valid`` is False there. Clips
         with frames add ``frames`` uint8 [B, T, H, W, 3] and their ``working_size`` [B, 2].
         """
-        from everypoint.pipeline.dataset.batches import collate
+        from everypoint.dataset.batches import collate
 
         return collate(clips)
 

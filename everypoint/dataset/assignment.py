@@ -11,7 +11,7 @@ from pathlib import Path
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.runs.locations import Locations
 from everypoint.data.video.cache import recall
-from everypoint.pipeline.dataset.layout import ASSIGNMENT
+from everypoint.dataset.layout import ASSIGNMENT
 
 Clips = dict[str, tuple[int, str]]
 

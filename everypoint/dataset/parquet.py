@@ -12,8 +12,8 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from everypoint.base.artifacts import atomic
+from everypoint.dataset.layout import SCHEMA_VERSION
 from everypoint.errors import ArtifactError, shown
-from everypoint.pipeline.dataset.layout import SCHEMA_VERSION
 
 KEY = b"everypoint"  # in the metadata of a file
 

@@ -20,10 +20,10 @@ from everypoint.data.video.paths import natural_key
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.names import SHOT
 from everypoint.data.video.sources.recorded import read_sources
+from everypoint.dataset import sources
+from everypoint.dataset.clip_tables import SCHEMA, Row, columns_of
+from everypoint.dataset.layout import DONE, FAILED, UNFINISHED
 from everypoint.errors import ArtifactError
-from everypoint.pipeline.dataset import sources
-from everypoint.pipeline.dataset.clip_tables import SCHEMA, Row, columns_of
-from everypoint.pipeline.dataset.layout import DONE, FAILED, UNFINISHED
 
 
 def tracked_presets(results: Path) -> list[str]:

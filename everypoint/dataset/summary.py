@@ -12,9 +12,9 @@ from typing import Any
 import pyarrow as pa
 import pyarrow.compute as pc
 
+from everypoint.dataset.clip_tables import read_tables
+from everypoint.dataset.layout import DONE, FAILED, UNFINISHED, Layout
 from everypoint.errors import shown, some
-from everypoint.pipeline.dataset.clip_tables import read_tables
-from everypoint.pipeline.dataset.layout import DONE, FAILED, UNFINISHED, Layout
 
 CAUSES_IN_TERMINAL = 5
 

@@ -5,6 +5,10 @@ from __future__ import annotations
 import os
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
+
+from everypoint.base.artifacts.folder import fingerprint_of
+from everypoint.data.video.cache import stamp_of
 
 SCHEMA_VERSION = 2
 ASSIGNMENT = "shards.json"  # also marks a folder as a data set
@@ -25,6 +29,12 @@ def presets_in(results: Path) -> list[str]:
 def work_folder(results: Path) -> Path:
     """The folder of journals and of the orders of jobs. A run that ends well removes it."""
     return results / ".work"
+
+
+def report_state(results: Path, options: dict[str, Any]) -> str:
+    """A digest of all that the report shows."""
+    layouts = [Layout(results, preset) for preset in options["totals"]]
+    return fingerprint_of([options, [stamp_of(of.table(shard))[:2] for of in layouts for shard in of.shards()]])[:16]
 
 
 @dataclass(frozen=True)
