@@ -6,7 +6,7 @@ import signal
 import socket
 import sys
 
-FORKED = "snakemake", "everypoint", "everypoint.pipeline.jobs.forkserver"  # the modules that a fork may run
+FORKED = "snakemake", "everypoint", "everypoint.base.host.forkserver"  # the modules that a fork may run
 
 address, *argv = sys.argv[1:]
 words = argv[argv[0] == "-P" :]

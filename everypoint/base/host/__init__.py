@@ -1,1 +1,1 @@
-"""The machine and its terminal: what differs between operating systems, and progress bars."""
+"""The machine and its terminal: what differs between operating systems, threads, processes and progress bars."""

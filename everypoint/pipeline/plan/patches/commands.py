@@ -27,8 +27,8 @@ from snakemake.utils import format as fill_in
 import everypoint
 from everypoint.base.artifacts.runs.key import KEY_FILE, load_key
 from everypoint.base.host import system
+from everypoint.base.host.forkserver import THREADS, ForkServer
 from everypoint.pipeline.jobs import slurm
-from everypoint.pipeline.jobs.forkserver import THREADS, ForkServer
 from everypoint.pipeline.plan.cluster.signals import forward_signals, forwarding, terminate, terminate_command
 from everypoint.pipeline.plan.driver import job_variables
 from everypoint.pipeline.plan.files import workflow_folder

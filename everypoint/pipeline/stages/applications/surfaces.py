@@ -17,8 +17,8 @@ BYTES = 2e6
 
 def run(*, model: Path, depth_frames: int, output: Path, device: str, threads: int) -> None:
     """Write ``surfaces.npz``; see :class:`everypoint.base.artifacts.surfaces.Surfaces`."""
+    from everypoint.applications.report.surfaces import surfaces_of
     from everypoint.motion.files import load_model
-    from everypoint.pipeline.clip.surfaces import surfaces_of
 
     save_surfaces(output, surfaces_of(load_model(model, prepare(device, threads)), depth_frames))
 

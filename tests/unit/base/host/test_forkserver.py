@@ -13,7 +13,7 @@ import psutil
 import pytest
 
 from everypoint.base.host import system
-from everypoint.pipeline.jobs.forkserver import ForkServer
+from everypoint.base.host.forkserver import ForkServer
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="jobs are forked on Linux alone")
 
