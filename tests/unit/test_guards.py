@@ -107,7 +107,7 @@ def test_no_folder_is_crowded():
     names = [name for name in modules("everypoint/") if not name.endswith("__init__.py")]
     counts = collections.Counter(name.rpartition("/")[0] for name in names)
     assert {folder: count for folder, count in counts.items() if count > 25} == {}
-    assert len({name.split("/")[1] for name in names if name.count("/") > 1}) == 11
+    assert len({name.split("/")[1] for name in names if name.count("/") > 1}) == 12
 
 
 def test_no_files_import_each_other_in_a_circle():
