@@ -154,10 +154,13 @@ def files_beside(entry: Entry) -> dict[str, Path]:
         found["annotations"] = entry.annotations.parent
     if entry.annotations and badja.is_joints(entry.annotations) and not reader_of(entry):
         found |= {f"annotations {n}": folder for n, folder in enumerate(badja.mask_folders(entry.annotations))}
-    if entry.queries and (table := table_of(entry.queries, entry.path)).parent.parent.name == LABELLED:
-        found["queries folder"] = table.parent  # the sizes of its images tell how the labels are cropped
-    elif entry.queries and table != entry.queries:
-        found["queries table"] = table
+    if entry.queries:
+        table = table_of(entry.queries, entry.path)
+        folder = table.absolute().parent
+        if folder.parent.name == LABELLED or (folder.name == entry.path.stem and table.match(TABLES)):
+            found["queries folder"] = table.parent  # the sizes of its images tell how the labels are cropped
+        elif table != entry.queries:
+            found["queries table"] = table
     return found
 
 
