@@ -73,7 +73,7 @@ def test_a_module_a_step_and_a_rule(workspace):
         rules.write(RULE)
 
     def python(*arguments):
-        environment = os.environ | {"PYTHONPATH": str(added)}
+        environment = os.environ | {"PYTHONPATH": f"{added}{os.pathsep}{ROOT}"}
         done = subprocess.run(
             [sys.executable, *arguments], cwd=work.folder, env=environment, capture_output=True, text=True
         )
