@@ -8,7 +8,7 @@ from everypoint.base.artifacts.surfaces import save_surfaces
 from everypoint.config.cost import Cost
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step
+from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, gpu_unless_fast
 
 VERSION = 1
 FRAMES_OF_WORK = 20  # as many pictures of depth take about as long
@@ -17,8 +17,8 @@ BYTES = 2e6
 
 def run(*, model: Path, depth_frames: int, output: Path, device: str, threads: int) -> None:
     """Write ``surfaces.npz``; see :class:`everypoint.base.artifacts.surfaces.Surfaces`."""
+    from everypoint.applications.report.surfaces import surfaces_of
     from everypoint.motion.files import load_model
-    from everypoint.pipeline.clip.surfaces import surfaces_of
 
     save_surfaces(output, surfaces_of(load_model(model, prepare(device, threads)), depth_frames))
 
@@ -34,6 +34,7 @@ STAGE = Stage(
     role=Role.PRESENTATION,
     outputs=("surfaces.npz",),
     gpu_speed=60.0,
+    gpu_choice=gpu_unless_fast,
     cost=_cost,
     imports=("torch",),
 )
