@@ -25,6 +25,7 @@ rule overlay:
         placement.group
     conda:
         "../envs/base.yaml"
+    threads: jobs.threads(1)
     resources:
         **resources,
     params:

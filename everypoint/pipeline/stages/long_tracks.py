@@ -95,6 +95,7 @@ STAGE = Stage(
     unkeyed=("networks",),
     methods=lambda step: filter(None, (step.options.flow, step.options.track_features)),
     weights=lambda step: networks_of(step.options),
+    loads_bundled_weights=True,
     cost=lambda step: costs.long_tracks(step.video.size, step.options),
     imports=("everypoint.motion.fit", "everypoint.trackers.clip"),
 )

@@ -105,6 +105,7 @@ STAGE = Stage(
     methods=lambda step: [step.options.model, step.options.optimize],
     corrections=corrections,
     former=_former,
+    loads_bundled_weights=True,
     gpu_speed=60.0,
     fits=True,
     cost=lambda step: costs.optimize(step.video.size, step.options),

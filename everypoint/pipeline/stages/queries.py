@@ -16,6 +16,7 @@ from everypoint.base.artifacts.video import VideoMeta, load_frames, load_meta
 from everypoint.config.cost import NOTES, Cost
 from everypoint.config.sections import EvaluateOptions, QueryOptions
 from everypoint.data.points.formats.deeplabcut import surroundings
+from everypoint.data.points.projects import table_of
 from everypoint.data.video.datasets.base import Reader
 from everypoint.data.video.datasets.registry import reader_of, scored_labels
 from everypoint.data.video.paths import shown
@@ -36,7 +37,6 @@ from everypoint.pipeline.clip.queries import (
 )
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.stages.framework.declaration import Stage, Step
-from everypoint.pipeline.stages.framework.video import table_of
 
 VERSION = 4
 LABELS_MB_PER_SECOND = 30.0  # of the memory that reading a data set's labels takes

@@ -126,6 +126,7 @@ STAGE = Stage(
     relabel=relabel,
     corrections=_corrections,
     weights=lambda step: [] if step.options.fits_model else [step.options],  # a fitted model needs none
+    loads_bundled_weights=True,
     gpu_speed=8.0,
     needs_device=lambda step: step.options.needs_device,
     gpu_choice=_gpu_choice,

@@ -17,6 +17,7 @@ from everypoint.base.artifacts.pickles import integers_under
 from everypoint.config.reading.yaml_file import read_yaml
 from everypoint.data.points.images import LabelledImage, check_images
 from everypoint.data.points.labels import Cells, Collected, Labels, Source
+from everypoint.data.points.projects import LABELLED, project_folder, table_of, tables_in
 from everypoint.data.points.query_rows import text_in
 from everypoint.data.points.table import NAMES, TITLE_LINES, Table, plain
 from everypoint.data.points.visibility import Status
@@ -83,19 +84,14 @@ def read(source: Source) -> Labels | None:
 
 def _table_file(source: Source) -> Path:
     path = source.path
-    if path.is_dir() or path.name == "config.yaml":
-        folder = (path if path.is_dir() else path.parent) / "labeled-data" / source.video.stem
-        tables = sorted(folder.glob("CollectedData*.csv")) or sorted(path.glob("CollectedData*.csv"))
-        if len(tables) != 1:
-            why = f"there are {len(tables)} tables CollectedData_SCORER.csv in {shown(folder)}"
-            raise InputError(f"{shown(path)} cannot be read as labels", why, "name the table itself")
-        return tables[0]
-    if path.suffix.lower() != ".h5":
-        return path
-    if not path.with_suffix(".csv").is_file():  # pandas would unpickle parts of the file
+    if (project := project_folder(path)) and len(tables := tables_in(path, source.video)) != 1:
+        folder = project / LABELLED / source.video.stem
+        why = f"there are {len(tables)} tables CollectedData_SCORER.csv in {shown(folder)}"
+        raise InputError(f"{shown(path)} cannot be read as labels", why, "name the table itself")
+    if (table := table_of(path, source.video)).suffix.lower() == ".h5":  # pandas would unpickle parts of the file
         cure = "save it as CSV (deeplabcut.analyze_videos_converth5_to_csv)"
         raise InputError(f"{source.name} is not read", "DeepLabCut's HDF5 files can run code when opened", cure)
-    return path.with_suffix(".csv")
+    return table
 
 
 def _refuse_changed_header(source: Source) -> None:

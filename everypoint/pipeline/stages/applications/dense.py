@@ -80,6 +80,7 @@ STAGE = Stage(
     role=Role.PRESENTATION,
     ignored=lambda _: ("dense.methods",),
     weights=lambda step: [] if step.options.fits_model else [step.options],  # a fitted model needs none
+    loads_bundled_weights=True,
     gpu_speed=8.0,
     needs_device=lambda step: step.options.needs_device,
     gpu_choice=gpu_unless_fast,

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import Any
 
 from everypoint.base.artifacts.stored_tracks import load_tracks
 from everypoint.base.artifacts.video import load_meta
+from everypoint.base.host.threads import together
 from everypoint.config.sections import OverlayOptions
 from everypoint.data.video.sources.discover import Entry
 from everypoint.pipeline.clip.opening import frames_for
@@ -28,11 +30,13 @@ def run(
     from everypoint.applications.report.overlay import draw_overlay
     from everypoint.data.video.writing.encode import colours_of, sound_of
 
-    images, found = frames_for(str(meta), frames and str(frames), entry), load_tracks(tracks)
-    sound = sound_of(entry, load_meta(meta.parent))
-    colours = colours_of(entry)
-    draw_overlay(images, found, options, output, sound=sound, colours=colours)
-    draw_overlay(images, found, options, output.with_name("trails.mp4"), trails=True, colours=colours)
+    found, sound, colours = load_tracks(tracks), sound_of(entry, load_meta(meta.parent)), colours_of(entry)
+
+    def draw(path: Path, **kind: Any) -> None:
+        images = frames_for(str(meta), frames and str(frames), entry)  # two threads must not share a decoder
+        draw_overlay(images, found, options, path, colours=colours, **kind)
+
+    together(lambda: draw(output, sound=sound), lambda: draw(output.with_name("trails.mp4"), trails=True))
 
 
 STAGE = Stage(

@@ -107,6 +107,7 @@ STAGE = Stage(
     ignored=lambda _: ("paint.methods",),
     unkeyed=("results",),
     weights=lambda step: [step.arguments["segmentation"]] if step.arguments["paint"].mask_method == "sam2" else [],
+    loads_bundled_weights=True,
     gpu_speed=2.0,  # as fast as its threads
     needs_device=lambda step: step.arguments["paint"].segments or step.options.needs_device,
     gpu_choice=lambda _: GpuChoice.IF_LONG_OR_LOCAL,

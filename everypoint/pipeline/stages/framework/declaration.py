@@ -191,6 +191,7 @@ class Stage:
         excerpt: the values that it takes from further files, whose other content does not count.
         methods: the options that name the code which it runs, and which may be that of plug-ins.
         weights: the options that name the weights which it loads.
+        loads_bundled_weights: whether it runs our trackers, whose weights ``EVERYPOINT_TRAINED`` can replace.
         inner: the steps that it runs itself.
         corrections: how many corrections have changed a step's result without raising ``VERSION`` for all others.
         former: the parts of a key as the last release had them, so that results with that key stay.
@@ -224,6 +225,7 @@ class Stage:
     excerpt: Callable[[Step], Any] | None = None
     methods: Callable[[Step], Iterable[Options]] = field(default=_own_options)
     weights: Callable[[Step], Iterable[Options]] = lambda _: ()
+    loads_bundled_weights: bool = False
     inner: Callable[[Step], Sequence[Step]] | None = None
     corrections: Callable[[Step], int] = lambda _: 0
     former: Callable[[Step, dict[str, Any]], dict[str, Any] | None] = lambda *_: None
@@ -289,11 +291,6 @@ class Stage:
         """The arguments that name results of other stages."""
         paths = (name for name, hint in self.types.items() if Path in (hint, *type_arguments(hint)))
         return [name for name in paths if name not in CIRCUMSTANCES and name not in self.file_names]
-
-    @property
-    def loads_bundled_weights(self) -> bool:
-        """Whether it runs our trackers, whose weights ``EVERYPOINT_TRAINED`` can replace."""
-        return "everypoint.trackers.clip" in stage_named(self.whole).imports
 
     def log_name(self, name: str, part: str = "") -> str:
         """The name of the log of a job, without its suffix. Parts that are joined have a rule of their own."""

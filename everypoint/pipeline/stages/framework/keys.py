@@ -229,7 +229,7 @@ def _methods_of(step: Step) -> _Methods:
     files = {path: weight_file(of) for path, of in settings.items() if path.endswith("weights") and isinstance(of, str)}
     settings |= {path: video.content(file) for path, file in files.items() if file}
     digests = [video.content(path) if (path := weight_file(name)) else name for name, _ in weights]
-    if step.stage.loads_bundled_weights and (trained := os.environ.get(TRAINED)):
+    if stage_named(step.stage.whole).loads_bundled_weights and (trained := os.environ.get(TRAINED)):
         digests.append(video.content(Path(trained)))
     used = plugins_in(*(part for one in steps for part in (*one.stage.methods(one), *one.stage.weights(one))))
     plugins = {name: video.config.plugin_code.get(name) or digest() for name, digest in used.items()}

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Collection
 from dataclasses import replace
 from pathlib import Path
@@ -13,6 +12,7 @@ import numpy as np
 from everypoint.config.cost import Size
 from everypoint.config.trackers import Preset
 from everypoint.config.user import Config
+from everypoint.data.points.projects import LABELLED, TABLES, table_of
 from everypoint.data.video.datasets.registry import reader_of
 from everypoint.data.video.sources import badja
 from everypoint.data.video.sources.content import content_of
@@ -24,7 +24,6 @@ from everypoint.pipeline.clip.runs import parent_of
 
 CACHE = ".snakemake/everypoint"  # in the working directory: what plans and jobs remember
 UNOPENED = Size(0, 0, 0)
-LABELLED, TABLES = "labeled-data", "CollectedData*.csv"  # in a project of DeepLabCut
 BESIDE = tuple(name for name, field in Entry.__dataclass_fields__.items() if field.type == "Path | None")
 
 
@@ -162,15 +161,6 @@ def files_beside(entry: Entry) -> dict[str, Path]:
         elif table != entry.queries:
             found["queries table"] = table
     return found
-
-
-def table_of(labels: Path, video: Path) -> Path:
-    """The file that is read for labels. DeepLabCut's may be named by their project, or by the table's HDF5 twin."""
-    if labels.name == "config.yaml" or os.path.isdir(labels):
-        folder = (labels.parent if labels.name == "config.yaml" else labels) / LABELLED / video.stem
-        return min(folder.glob(TABLES), default=None) or min(labels.glob(TABLES), default=labels)
-    twin = labels.with_suffix(".csv")
-    return twin if labels.suffix.lower() == ".h5" and os.path.exists(twin) else labels
 
 
 def only(entry: Entry, kinds: Collection[str]) -> Entry:

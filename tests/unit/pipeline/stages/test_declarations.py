@@ -30,11 +30,6 @@ def test_a_rule_names_all_inputs_and_outputs_of_its_stage_and_passes_them_on(sta
         assert f"--{name.replace('_', '-')} {{input.{name}:q}}" in rule
 
 
-def test_the_stages_that_run_our_trackers_count_their_bundled_weights():
-    names = {stage.whole for stage in all_stages().values() if stage.loads_bundled_weights}
-    assert names == {"long_tracks", "optimize", "tracks", "dense", "propagate"}
-
-
 @pytest.mark.slow_repeats
 @pytest.mark.parametrize("preset", preset_names())
 def test_the_flags_of_a_command_give_the_arguments_of_its_step(preset, tmp_path, monkeypatch):

@@ -1,0 +1,27 @@
+"""Finds the table of labels in a project of DeepLabCut, without reading it. Its reader and the keys both ask here."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+LABELLED, TABLES = "labeled-data", "CollectedData*.csv"
+
+
+def project_folder(labels: Path) -> Path | None:
+    """The project that a path names, as a folder or by its ``config.yaml``; None for any other file."""
+    return labels if os.path.isdir(labels) else labels.parent if labels.name == "config.yaml" else None
+
+
+def tables_in(labels: Path, video: Path) -> list[Path]:
+    """The tables of a video in the project that ``labels`` names, or else directly in that folder."""
+    folder = (project_folder(labels) or labels) / LABELLED / video.stem
+    return sorted(folder.glob(TABLES)) or sorted(labels.glob(TABLES))
+
+
+def table_of(labels: Path, video: Path) -> Path:
+    """The file that is read for labels. DeepLabCut's may be named by their project, or by the table's HDF5 twin."""
+    if project_folder(labels):
+        return min(tables_in(labels, video), default=labels)
+    twin = labels.with_suffix(".csv")
+    return twin if labels.suffix.lower() == ".h5" and os.path.exists(twin) else labels
