@@ -102,9 +102,9 @@ scripts:
   camera-variants: {command: accuracy/geometry_sweep.py cameras --seed 2, by_name: true}
   objects: {command: accuracy/objects.py mask --clips dance-twirl kite-surf libby car-roundabout, by_name: true}
   streaming: {command: speed/streaming.py 18000 --preset draft --only track, trackers: [draft], by_name: true}
-  planning: {command: speed/scale.py 1000 10000, timing: true, by_name: true}
-  shards-planning: {command: speed/shards.py plan 1000 100000, timing: true, by_name: true}
-  shards-job: {command: speed/shards.py job 30, timing: true, by_name: true}
+  planning: {command: speed/scale.py 1000 10000, by_name: true}
+  shards-planning: {command: speed/shards.py plan 1000 100000, by_name: true}
+  shards-job: {command: speed/shards.py job 30, by_name: true}
 
 # The clips of `make accuracy`. Without the built data, only the rendered scenes remain.
 gate:

@@ -4,7 +4,7 @@
 
 Each folder holds hard links to one clip of three frames. The columns are: a first dry run, which reads the header of
 every video; a second one, which remembers them; and the plan for one file, which every job on a cluster makes when it
-starts. Seconds are wall time and, in brackets, processor time.
+starts. Seconds are processor time.
 """
 
 from __future__ import annotations
@@ -15,7 +15,6 @@ import re
 import subprocess
 import sys
 import tempfile
-import time
 from pathlib import Path
 from typing import NamedTuple
 
@@ -39,17 +38,14 @@ def dry_run(folder: Path, *targets: str) -> Measured:
     command = [sys.executable, "-m", "snakemake", "--snakefile", str(ROOT / "Snakefile"), "--configfile", "my.yaml"]
     command += ["--cores", "2", "--dry-run", "--quiet", "rules", "--", *targets]
     with tempfile.TemporaryFile() as file:
-        started = time.monotonic()
         process = subprocess.Popen(command, cwd=folder, stdout=file, stderr=subprocess.STDOUT)
         _, status, used = os.wait4(process.pid, 0)
-        seconds = time.monotonic() - started
         process.returncode = os.waitstatus_to_exitcode(status)  # it has been waited for
         file.seek(0)
         output = file.read().decode(errors="replace")
     if status:
         raise SystemExit(output)
-    processor = used.ru_utime + used.ru_stime
-    return Measured(f"{seconds:.1f} ({processor:.1f})", f"{used.ru_maxrss / 1024:.0f}", output)
+    return Measured(f"{used.ru_utime + used.ru_stime:.1f}", f"{used.ru_maxrss / 1024:.0f}", output)
 
 
 def measure(count: int, methods: list[str]) -> list[str]:
@@ -72,9 +68,9 @@ def main() -> None:
     """Print the table."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("videos", type=int, nargs="+")
-    parser.add_argument("--methods", nargs="+", default=["quick", "draft"])
+    parser.add_argument("--methods", nargs="+", default=["quick"])
     arguments = parser.parse_args()
-    header = ["videos", "jobs", "first plan s", "second plan s", "MB", "one job's plan s", "MB"]
+    header = ["videos", "jobs", "first plan s", "second plan s", "MB", "one job's plan s", "its MB"]
     rows = [measure(count, arguments.methods) for count in arguments.videos]
     print(f"{provenance()}\n\n{markdown(header, rows)}")
 

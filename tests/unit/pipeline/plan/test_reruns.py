@@ -138,3 +138,12 @@ def test_long_tracks_follow_their_own_seed_and_a_fit_follows_both(change, shares
     before, after = (dict(keys_of(make_plan({"methods": ["cadex-fast"]} | of, "c"))) for of in ({}, change))
     assert (before["long_tracks"] == after["long_tracks"]) == shares_tracks
     assert before["optimize"] != after["optimize"]
+
+
+def test_newly_trained_weights_count_for_the_stages_that_run_our_trackers(tmp_path, monkeypatch):
+    config = {"methods": ["omnimotion-raft"]}
+    before = keys_of(make_plan(config, "c"))
+    (tmp_path / "trained").mkdir()
+    monkeypatch.setenv("EVERYPOINT_TRAINED", str(tmp_path / "trained"))
+    unchanged = {stage for stage, _ in before & keys_of(make_plan(config, "c"))}
+    assert unchanged == {"frames", "queries", "flow", "features", "filter"}
