@@ -34,6 +34,7 @@ IN_GUIDES = [
     "flow.warm_start",
     "long_tracks.every_frame",
     "long_tracks.per_frame",
+    "long_tracks.seed",
     "long_tracks.selected",
     "matches.appearance_threshold",
     "matches.budget_mb",
