@@ -15,6 +15,7 @@ import numpy as np
 import everypoint
 from benchmarks.accuracy import clips
 from benchmarks.accuracy.scores import Comparison, tapvid
+from benchmarks.common.data_folder import provide_data
 from benchmarks.common.runs import ROOT, markdown, provenance
 from benchmarks.workflow.digests import package_digest
 from benchmarks.workflow.suites import Clips
@@ -26,7 +27,7 @@ WORK = ROOT / "benchmarks" / "out" / "seeds" / package_digest()
 
 
 def fit_seeds(name: str, preset: str, seeds: int) -> tuple[list[float], int]:
-    """The AJ of each seed on one clip, and how many of the fits have collapsed."""
+    """The AJ of each seed on one clip, and how many of the fits have had to recover from a collapse."""
     video, labels = clips.load(SUITE_OF[name], name)
     frames, scores, collapsed = clips.frames_of(video), [], 0
     for seed in range(seeds):
@@ -44,6 +45,7 @@ def main() -> None:
     parser.add_argument("--clips", nargs="+", choices=SUITE_OF, default=list(SUITE_OF))
     parser.add_argument("--seeds", type=int, default=3)
     arguments = parser.parse_args()
+    provide_data()
     rows = []
     for preset in arguments.presets:
         for name in arguments.clips:

@@ -19,6 +19,7 @@ import numpy as np
 import torch
 
 import everypoint
+from benchmarks.common.data_folder import provide_data
 from benchmarks.common.davis import CLIPS
 from benchmarks.common.runs import markdown, provenance
 from everypoint.config.flow import Raft
@@ -70,6 +71,7 @@ def main() -> None:
     parser.add_argument("--milliseconds", type=float, default=29, help="of the mock per pair")
     parser.add_argument("--threads", type=int, default=4)
     asked = parser.parse_args()
+    provide_data()
     frames = np.array(everypoint.open_clip(CLIPS.with_name("davis480_full") / asked.clip / "color", "draft").frames)
     options = Raft.model_validate(load_preset("omnimotion-raft").model_dump()["flow"])
     per_pair = asked.milliseconds / 1000

@@ -65,6 +65,8 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--methods", nargs="+", default=list(METHODS), metavar="PRESET")
     given = parser.parse_args()
+    if len(os.sched_getaffinity(0)) < 2:
+        sys.exit("this needs two cores")
     provide_data()
     few_steps = {name: {"optimize": {"steps": 3}} for name in MODELS if name in given.methods}
     cost(given.methods, 2, frames={"max_frames": 3, "max_side": 128}, overrides=few_steps)

@@ -132,7 +132,7 @@ def _switch_torch_to_one_thread() -> int:
 
 @functools.cache
 def _workers(count: int, process: int) -> ThreadPoolExecutor:
-    """The pool of one process, since a fork inherits no threads."""
+    """The pool of one size in one process, since a fork inherits no threads."""
     return ThreadPoolExecutor(count, "everypoint")
 
 
@@ -170,10 +170,10 @@ class TaskGroup(Generic[Item, Result]):
         self._inboxes = *_inboxes.get(), self._inbox
 
     def submit(self, item: Item) -> None:
-        """Queue one more item."""
+        """Offer an item to the pool, to this caller and to the enclosing callers. The first free one computes it."""
         self.pending.append(future := Future[Result]())
         task = _Task(functools.partial(contextvars.copy_context().run, self._compute, item), future)
-        future.add_done_callback(lambda _: self._inbox.put(task))  # wakes the caller
+        future.add_done_callback(lambda _: self._inbox.put(task))  # wakes the caller; it does not run again
         for inbox in self._inboxes:
             inbox.put(task)
         _workers(self._threads - 1, os.getpid()).submit(task.run)

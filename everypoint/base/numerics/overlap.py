@@ -22,8 +22,8 @@ Input = TypeVar("Input")
 Result = TypeVar("Result")
 
 
-def in_background(work: Callable[[Item], Result], items: Iterable[Item], ahead: int) -> Iterator[Result]:
-    """Like :func:`in_threads`, but with at least one thread besides the caller's, which mostly waits for the device."""
+def beside_device(work: Callable[[Item], Result], items: Iterable[Item], ahead: int) -> Iterator[Result]:
+    """:func:`in_threads` on as many threads as torch has, and at least two: the caller mostly waits for the device."""
     return in_threads(work, items, max(2, torch.get_num_threads()), ahead=ahead)
 
 
@@ -41,7 +41,7 @@ def through_device(
     """
     if torch.device(device).type == "cpu":
         return on_cpu(lambda item: compute(prepare(item)).numpy(), items, device)
-    results = map(torch.inference_mode()(compute), in_background(prepare, items, PREPARED_AHEAD))
+    results = map(torch.inference_mode()(compute), beside_device(prepare, items, PREPARED_AHEAD))
     return (copied() for copied in one_ahead(map(to_host, results)))
 
 

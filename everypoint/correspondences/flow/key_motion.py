@@ -127,14 +127,15 @@ def _scan_block(
         last = key + span if chosen is None else chosen[chosen > start + key][0] - start
         return _next_interval(search(), greys[key : last + 1], start + key, size, chosen is None, sparse)
 
-    intervals, key, streak, tried = list[Interval](), 0, 0, dict[int, Interval]()
+    intervals, computed_ahead = list[Interval](), dict[int, Interval]()
+    key = adjacent_keys = 0
     while key < end:
-        if key not in tried:  # after a streak of successive key frames, idle threads assume that it continues
-            keys = range(key, end)[: max(1, min(streak, thread_count()))]
-            tried = dict(zip(keys, in_threads(interval_from, keys), strict=True))
-        intervals.append(interval := tried[key])
-        key, streak = interval.last - start, 0 if interval.flows else streak + 1
-        if chosen is None and len(intervals) > MAX_KEY_SHARE * end:
+        if key not in computed_ahead:  # after some adjacent key frames, idle threads assume that more follow
+            keys = range(key, end)[: max(1, min(adjacent_keys, thread_count()))]
+            computed_ahead = dict(zip(keys, in_threads(interval_from, keys), strict=True))
+        intervals.append(interval := computed_ahead[key])
+        key, adjacent_keys = interval.last - start, 0 if interval.flows else adjacent_keys + 1
+        if chosen is None and len(intervals) > MAX_KEY_SHARE * end:  # too many to save time, so every frame becomes one
             return [Interval(start + t, [], np.array([0, 1], np.float32), size) for t in range(end)]
     return intervals
 

@@ -56,24 +56,27 @@ class MissedMotion:
     def shares(self, queries: np.ndarray) -> np.ndarray:
         """The weighted share [T, N] of the long tracks around queries [N, 3] that the model misses in each frame.
 
-        To save time, it is 0 for queries whose neighbours mostly arrive at their farther ends.
+        To save time, each neighbour is first tested only in its visible frame that is farthest from the query's.
+        Unless the model misses most of them there, the share is 0 in all frames.
         """
         near, weight = nearest_tracks(self._tracks, queries, NEIGHBOURS)
         weight *= surface_weights(self._tracks, np.ascontiguousarray(queries, np.float32), near)
         weight /= weight.sum(1, keepdims=True) + np.float32(1e-30)
-        starts = near * self._tracks.frames + queries[:, :1].astype(int)
-        suspects = self._weighted(self._missed_at_ends, starts, weight, 1)[0] > 0.5
-        return self._weighted(self._missed_in_frames, starts, weight * suspects[:, None], self._tracks.frames)
+        track_and_frame = near * self._tracks.frames + queries[:, :1].astype(int)
+        suspects = self._weighted(self._missed_at_ends, track_and_frame, weight, 1)[0] > 0.5
+        return self._weighted(self._missed_in_frames, track_and_frame, weight * suspects[:, None], self._tracks.frames)
 
-    def _weighted(self, test: Test, starts: np.ndarray, weight: np.ndarray, columns: int) -> np.ndarray:
+    def _weighted(self, test: Test, track_and_frame: np.ndarray, weight: np.ndarray, columns: int) -> np.ndarray:
         """The weighted sums [columns, N] of a test over the K neighbours of each query.
 
-        ``starts`` [N, K] are ``track * T + frame``, so that a neighbour of several queries is tested once.
+        ``track_and_frame`` [N, K] are ``track * T + frame``, so that a neighbour of several queries is tested once.
         """
-        sums, is_used = np.zeros((len(starts), columns), np.float32), weight > 0
+        sums, is_used = np.zeros((len(track_and_frame), columns), np.float32), weight > 0
         if is_used.any():
-            distinct, index = np.unique(starts[is_used], return_inverse=True)
-            weights = csr_array((weight[is_used], (np.nonzero(is_used)[0], index)), (len(starts), len(distinct)))
+            distinct, index = np.unique(track_and_frame[is_used], return_inverse=True)
+            weights = csr_array(
+                (weight[is_used], (np.nonzero(is_used)[0], index)), (len(track_and_frame), len(distinct))
+            )
             sums += weights @ test(*np.divmod(distinct, self._tracks.frames))
         return sums.T.clip(max=1)
 
@@ -89,13 +92,13 @@ class MissedMotion:
         return self._is_missed(rows, i, (self._shown(rows) * (1 + gaps)).argmax(1))[:, None]
 
     def _missed_in_frames(self, rows: np.ndarray, i: np.ndarray) -> np.ndarray:
-        """The same [n, T] for all frames. While a track is occluded, it is_used as when it was last seen."""
+        """The same [n, T] for all frames. An occluded frame takes the verdict of the next visible one towards i."""
         shown, frames = self._shown(rows), np.arange(self._tracks.frames)
         missed, (which, j) = np.zeros_like(shown), np.nonzero(shown)
         missed[shown] = self._is_missed(rows[which], i[which], j)
-        before = np.maximum.accumulate(np.where(shown, frames, 0), axis=1)
-        after = np.minimum.accumulate(np.where(shown, frames, frames[-1])[:, ::-1], axis=1)[:, ::-1]
-        return np.take_along_axis(missed, np.where(frames > i[:, None], before, after), 1)
+        last_shown = np.maximum.accumulate(np.where(shown, frames, 0), axis=1)
+        next_shown = np.minimum.accumulate(np.where(shown, frames, frames[-1])[:, ::-1], axis=1)[:, ::-1]
+        return np.take_along_axis(missed, np.where(frames > i[:, None], last_shown, next_shown), 1)
 
     def _is_missed(self, rows: np.ndarray, i: np.ndarray, j: np.ndarray) -> np.ndarray:
         """Whether tracks [n] move against the camera from their frames i to j, and the model does not follow."""

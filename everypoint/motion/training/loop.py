@@ -71,19 +71,20 @@ class Fitting(Loop):
             raise CollapseError("the loss or a weight is not finite")
 
     def start(self, done: int, state: dict[str, Any]) -> None:
+        """Restore the loop's state, or measure the untrained model. It also runs after each collapse."""
         self._sums = {name: value.to(self.trainer.device) for name, value in state.get("sums", {}).items()}
         self._phase, self._phase_start = state.get("phase", ("", 1))
-        self._phase_loss = state.get("phase_loss", math.inf)  # of the phase's first step
-        self._retries, self._first_error = state.get(RETRIES, 0), state.get("first_error")
+        self._first_loss_of_phase = state.get("phase_loss", math.inf)
+        self._retries, self._error_baseline = state.get(RETRIES, 0), state.get("first_error")
         self.trainer.rate_factor = 0.5**self._retries
         if not done:
             remove_snapshots(self.folder)
         if not state:
             errors = self.trainer.held_out_errors()
-            self._first_error = max(held_out_error(errors) or 0, NOISE_SHARE * max(self.trainer.model.frame_size))
+            self._error_baseline = max(held_out_error(errors) or 0, NOISE_SHARE * max(self.trainer.model.frame_size))
             self.rows = [{"step": 0, "phase_start": 1, "seconds": 0.0, **errors}] if self.trainer.warm_started else []
-        self._health = Health(self.rows, self._first_error)
-        self._good: dict[str, Any] = state.get("last_good") or self._copied_state(done)
+        self._health = Health(self.rows, self._error_baseline)
+        self._good: dict[str, Any] = state.get("last_good") or self._copied_state(done)  # a retry starts from it
         self._board = self.board("", done) if self.options.tensorboard else None
         self._progress = self.opened.enter_context(
             Progress(self.options.steps, "training", unit="steps", skipped=done, logger=logger)
@@ -95,7 +96,7 @@ class Fitting(Loop):
         return self._own_state() | {"last_good": self._good}
 
     def _own_state(self) -> dict[str, Any]:
-        baselines = {"phase_loss": self._phase_loss, "first_error": self._first_error}
+        baselines = {"phase_loss": self._first_loss_of_phase, "first_error": self._error_baseline}
         return {"sums": self._sums, "phase": (self._phase, self._phase_start), RETRIES: self._retries} | baselines
 
     def _copied_state(self, step: int) -> dict[str, Any]:
@@ -110,7 +111,7 @@ class Fitting(Loop):
         if self._phase not in ("", phase):  # the loss is another one now, and a row does not average two
             self._sums, self._phase_start = {}, step
         if self._phase != phase:
-            self._phase, self._phase_loss = phase, _own_loss(terms)
+            self._phase, self._first_loss_of_phase = phase, _own_loss(terms)
         for name, value in terms.items():  # added on the device, without waiting for it
             self._sums[name] = self._sums.get(name, 0) + value
         seconds = time.monotonic() - self._started
@@ -140,7 +141,7 @@ class Fitting(Loop):
 
         The held-out error is a median, so the collapse of a few frames shows only in the loss.
         """
-        first, loss = float(self._phase_loss), _own_loss(row)
+        first, loss = float(self._first_loss_of_phase), _own_loss(row)
         if loss > self.trainer.max_loss_rise * max(first, 1):
             raise CollapseError(f"the loss rose from {first:.1f} to {loss:.1f}")
         self._health.add(row)

@@ -51,7 +51,7 @@ class Trainer:
     held_out_matches = 8192  # matches that measure the held-out error; up to twice as many
     at_once = 16_384  # matches per pass without gradients
     warm_started = False  # whether it has started from a finished model
-    max_loss_rise = math.inf  # factor between rows of the log; one match can raise a loss that is not robust at will
+    max_loss_rise = math.inf  # factor over a phase's first loss; unlimited if one outlier can raise the loss
     rate_factor = 1.0  # on all learning rates; it falls after a collapse
     fall = 20_000, 0.5  # published steps after which the learning rates fall, and by which factor
 

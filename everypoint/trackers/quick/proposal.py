@@ -116,7 +116,10 @@ class Sources:
     def rivals(
         self, points: Queries, key_track: Candidate, extension: Extension, is_sure: np.ndarray | None = None
     ) -> tuple[list[Candidate], np.ndarray]:
-        """The last two fields of a :class:`Proposal`, given the track and an ``extension`` that begins with it."""
+        """The candidates of the sources that read every frame, and where [T, N] they dispute the track.
+
+        The ``extension`` begins with that track. Only anchored points are searched.
+        """
         chosen, is_held = points.is_anchored, np.zeros(extension.xy.shape[1:3], bool)
         is_held[extension.times] = key_track.cue("held")  # a bounce may lie between two key frames
         track = tracked("track", extension.xy[0], extension.shows(key_track.visible))

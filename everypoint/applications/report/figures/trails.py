@@ -61,7 +61,10 @@ def same_points(rows: Mapping[str, Tracks], like: Tracks) -> dict[str, Tracks]:
 
 
 def camera_shift(frames: np.ndarray, tracks: Tracks, t: int) -> np.ndarray:
-    """How far the background moves from each frame of a trail to its last frame t: original pixels [L, 2]."""
+    """How far the background moves from each frame of a trail to its last frame t: original pixels [L, 2].
+
+    The ``tracks``, of any method, only tell where the subject is.
+    """
     trail, size = range(max(0, t - TRAIL_FRAMES), t + 1), frames.shape[1:3]
     points = raster_to_index(scale_raster(tracks.xy[trail.start : trail.stop], tracks.frame_size, size))
     background = Background(points, size)

@@ -14,7 +14,7 @@ import numpy as np
 
 from everypoint.base.artifacts.flows import decode_flow, encode_flow
 from everypoint.base.host.threads import per_thread
-from everypoint.base.numerics.overlap import in_background
+from everypoint.base.numerics.overlap import beside_device
 from everypoint.correspondences.flow.compiled_dis import CompiledDis
 from everypoint.correspondences.flow.dis import LEAN, SMALLEST_SIDE, SMOOTHNESS_NEAR
 
@@ -50,7 +50,7 @@ class RefinedSession:
         rough = self._session.group_flows(plan, advance)
         jobs = ((source, encoded, row) for source, encoded in rough for row in range(len(encoded)))
         pairs_per_group = self.group_size * max(map(len, plan.values()), default=0)
-        for source, encoded, row in in_background(refine, jobs, ahead=pairs_per_group + 1):
+        for source, encoded, row in beside_device(refine, jobs, ahead=pairs_per_group + 1):
             if row == len(encoded) - 1:
                 yield source, encoded
 

@@ -109,7 +109,8 @@ def _start_chances(evidence: Evidence, t: int, frames: int, places: np.ndarray) 
         camera = cv2.findHomography(places[::stride], there[::stride], cv2.RANSAC, 1.5)[0]
         expected = places if camera is None else cv2.perspectiveTransform(places[None], camera)[0]
         energy += np.fmin(np.linalg.norm(expected - there, axis=-1), FAST) ** 2
-    moving_share = min(MOVING_SHARE, energy.sum())  # near 0 if nothing moves, so that the queries spread evenly
+    # Where nothing moves, the sum is nearly 0. It then caps the share, so starts spread evenly.
+    moving_share = min(MOVING_SHARE, energy.sum())
     return np.asarray(moving_share * energy / energy.sum() + (1 - moving_share) / len(energy))
 
 
