@@ -64,7 +64,10 @@ class Source:
 
     @functools.cached_property
     def last_frame(self) -> int | None:
-        """The video's last frame number, if known. For a video file of which more may follow, 5 % are added."""
+        """An upper bound of the frame numbers, if any is known.
+
+        A header only estimates the length, so 5 % are added unless the frames in use reach the video's end.
+        """
         if (entry := self.entry) is None:
             return None
         if is_stills(entry):
@@ -79,10 +82,7 @@ class Source:
     @property
     def video(self) -> Path:
         """The video's file, or the folder that has its name."""
-        if self.entry is None:
-            return Path(self.meta.source or self.meta.name)
-        path = self.entry.path.absolute()
-        return path.parent if path.name == "color" else path
+        return self.entry.named_path if self.entry else Path(self.meta.source or self.meta.name)
 
 
 class Cells:

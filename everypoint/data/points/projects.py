@@ -5,12 +5,19 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
+from everypoint.data.video.sources.names import likeness_of
+
 LABELLED, TABLES = "labeled-data", "CollectedData*.csv"
 
 
 def project_folder(labels: Path) -> Path | None:
     """The project that a path names, as a folder or by its ``config.yaml``; None for any other file."""
     return labels if os.path.isdir(labels) else labels.parent if labels.name == "config.yaml" else None
+
+
+def is_folder_of(name: str, video: Path) -> bool:
+    """Whether a folder of labelled images may belong to a video. It has the video's name, without the suffix."""
+    return name == video.stem or bool(likeness_of(f"{name}.mp4", video))  # any suffix, which is not compared
 
 
 def tables_in(labels: Path, video: Path) -> list[Path]:
@@ -20,7 +27,10 @@ def tables_in(labels: Path, video: Path) -> list[Path]:
 
 
 def table_of(labels: Path, video: Path) -> Path:
-    """The file that is read for labels. DeepLabCut's may be named by their project, or by the table's HDF5 twin."""
+    """The file that is read for labels. DeepLabCut's may be named by their project, or by the table's HDF5 twin.
+
+    A project without a table stands for itself, and of several tables the first counts. The reader refuses both.
+    """
     if project_folder(labels):
         return min(tables_in(labels, video), default=labels)
     twin = labels.with_suffix(".csv")

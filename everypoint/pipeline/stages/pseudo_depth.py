@@ -10,7 +10,7 @@ from everypoint.base.artifacts import atomic
 from everypoint.config.cost import Cost
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, gpu_unless_fast
+from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, gpu_by_preset
 
 VERSION = 1
 
@@ -38,7 +38,7 @@ STAGE = Stage(
     role=Role.PRESENTATION,
     outputs=("pseudo_depth.npy",),
     gpu_speed=60.0,
-    gpu_choice=gpu_unless_fast,
+    gpu_choice=gpu_by_preset,
     cost=_cost,
     imports=("torch",),
 )

@@ -228,8 +228,8 @@ def _ignored(step: Step) -> list[str]:
 
 def _of_project(step: Step) -> list[Any]:
     """The skeleton and the crops that labels take from their project."""
-    labels, video = step.entry.queries, step.entry.path
-    return surroundings(table_of(labels, video), video.absolute()) if labels else []
+    labels, video = step.entry.queries, step.entry.named_path
+    return surroundings(table_of(labels, video), video) if labels else []
 
 
 def _cost(step: Step) -> Cost:

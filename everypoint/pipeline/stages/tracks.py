@@ -18,7 +18,7 @@ from everypoint.pipeline.clip.objects import objects_in
 from everypoint.pipeline.clip.queries import load_request
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.stages.framework.declaration import GpuChoice, Stage, Step, UserFile, gpu_unless_fast
+from everypoint.pipeline.stages.framework.declaration import GpuChoice, Stage, Step, UserFile, gpu_by_preset
 from everypoint.pipeline.stages.framework.video import job_footage
 
 if TYPE_CHECKING:
@@ -95,7 +95,7 @@ def open_clip(
 
 
 def _gpu_choice(step: Step) -> GpuChoice:
-    choice = gpu_unless_fast(step)
+    choice = gpu_by_preset(step)
     is_refined = choice is GpuChoice.IF_LONG and step.options.refine  # the refinement runs on the CPU
     return GpuChoice.NEVER if is_refined else choice
 

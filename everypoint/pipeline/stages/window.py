@@ -39,7 +39,7 @@ from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.parts import part_of
 from everypoint.pipeline.stages import depth, features, flow, long_tracks, matches, optimize, sparse
 from everypoint.pipeline.stages.chain import Chain
-from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, gpu_unless_fast
+from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, gpu_by_preset
 from everypoint.pipeline.stages.framework.runner import Runner
 from everypoint.pipeline.stages.framework.video import UNOPENED, Video
 from everypoint.trackers.windows.ranges import windows_of
@@ -190,12 +190,13 @@ def _cost(step: Step) -> Cost:
     """Of one job. Its disk space is what it needs while it runs, since afterwards only the joined model is left."""
     size = costs.windows(step.video.size, step.options)[0]
     # Snakemake asks again before it starts a job. By then the cuts are known, and every shot is a fit of its own.
-    planned, described = _of_fits(step, [size]), step.video.made(*step.arguments["meta"])
+    planned, described = _cost_of_fits(step, [size]), step.video.made(*step.arguments["meta"])
     frames, cuts = _cuts(described) if described and step.part else (0, [])
     if not cuts:
         return planned
     own = windows_of(frames, step.options.window_frames, cuts).of_job(*part_of(step.part))
-    return Cost(*map(max, planned, _of_fits(step, [size._replace(frames=len(window)) for window in own] or [size])))
+    sizes = [size._replace(frames=len(window)) for window in own]
+    return Cost(*map(max, planned, _cost_of_fits(step, sizes or [size])))
 
 
 @functools.lru_cache(maxsize=64)  # every job of a long video asks, and the path has the key
@@ -207,11 +208,14 @@ def _cuts(path: str) -> tuple[int, list[int]]:
     return 0, []
 
 
-def _of_fits(window: Step, sizes: list[Size]) -> Cost:
-    """Of windows that are fitted one after another, each with all its stages."""
-    steps = [step for size in sizes for step in {one.identity: one for one in inner_steps(window, size)}.values()]
+def _cost_of_fits(job: Step, sizes: list[Size]) -> Cost:
+    """Of windows that are fitted one after another, each with all its stages.
+
+    Times add up, and the memory is the largest stage's. The disk space is one window's, whose files then are deleted.
+    """
+    steps = [step for size in sizes for step in {one.identity: one for one in inner_steps(job, size)}.values()]
     parts = [step.cost() if step.options.needs_device else _on_host(step.cost()) for step in steps]
-    parts += [_on_host(costs.frames(size, window.video.source_size._replace(frames=size.frames))) for size in sizes]
+    parts += [_on_host(costs.frames(size, job.video.source_size._replace(frames=size.frames))) for size in sizes]
     space = Cost(0.0, max(cost.megabytes for cost in parts), disk=sum(cost.disk for cost in parts) / len(sizes))
     return functools.reduce(Cost.with_work_of, parts, space)
 
@@ -230,7 +234,7 @@ STAGE = Stage(
     inner=inner_steps,
     corrections=optimize.corrections,
     gpu_speed=60.0,
-    gpu_choice=gpu_unless_fast,
+    gpu_choice=gpu_by_preset,
     fits=True,
     cost=_cost,
     imports=("everypoint.motion.fit", "everypoint.trackers.clip"),

@@ -68,6 +68,14 @@ def test_frames_of_a_trajectory_are_no_seconds(meta, caplog):
     assert (labels.rows.t.tolist(), caplog.text) == ([0, 2], "")
 
 
+def test_times_of_a_fast_camera_need_enough_decimals():
+    meta = dataclasses.replace(META, fps=2000.0, playback_fps=25.0)
+    labels = read_labels(Path("a.csv"), meta, text="TID,t [sec],x,y\n7,0.0000,4,8\n7,0.0015,6,12\n")
+    assert labels.rows.t.tolist() == [0, 3]
+    with pytest.raises(InputError, match="too few decimals to tell frames of 0.0005 sec apart"):
+        read_labels(Path("a.csv"), meta, text="TID,t [sec],x,y\n7,0.000,4,8\n7,0.002,6,12\n")
+
+
 def test_only_mtrackj_counts_a_second_as_a_frame():
     with pytest.raises(InputError, match="its t is in s.*add a column frame"):
         read_labels(Path("a.csv"), META, text="particle,t (s),x,y\n7,0,4,8\n7,2,6,12\n")
@@ -104,6 +112,10 @@ def yolo(row, folder):
 )
 def test_rows_of_yolo_that_resemble_another_kind(row, tmp_path):
     assert yolo(row, tmp_path) == ("class0", (16, 12, 48, 48))
+
+
+def test_a_triangle_with_the_id_2_is_no_box_with_a_visible_keypoint(tmp_path):
+    assert yolo("0 0.25 0.25 0.75 0.25 0.5 1 2", tmp_path) == ("2", (16, 12, 48, 48))
 
 
 def row_of(*parts):

@@ -50,7 +50,8 @@ def read(source: MarkSource, files: Sequence[Path]) -> list[Detection]:
             raise InputError(f"{shown(file.name)} cannot be read", why)
         rows += [(t, row) for row in own or ()]
         source.check_count(len(rows))
-    posed = _are_poses([row for _, row in rows], source.name)
+    numbers = [row for _, row in rows]
+    posed = _are_labelled_poses(numbers) or _are_predicted_persons(numbers, source.name)
     if posed:
         log.warning("%s: its boxes are read, without their keypoints", source.name)
     lasts = {row[-1] for _, row in rows if len(row) > 5}
@@ -72,27 +73,41 @@ def read(source: MarkSource, files: Sequence[Path]) -> list[Detection]:
     return found
 
 
-def _are_poses(rows: Sequence[list[float]], name: str) -> bool:
-    """Whether keypoints follow each box: a person's 17 in predictions, or any number with visibilities in labels.
+def _are_labelled_poses(rows: Sequence[list[float]]) -> bool:
+    """Whether each row has a class, a box, and keypoints of x, y and a visibility of 0, 1 or 2."""
+    keypoints = [row[5:] for row in rows]
+    if not all(of and len(of) % 3 == 0 and set(of[2::3]) <= {0, 1, 2} for of in keypoints):
+        return False
+    if any(len(of) > 2 * 3 for of in keypoints):
+        return True
+    # One or two keypoints may also be the last corners of a polygon, with its id.
+    is_table = len(set(map(len, rows))) == 1
+    return is_table and any(of[2] == 2 for of in keypoints) and _lie_in_their_boxes(np.array(rows)[:, 1:])
+
+
+def _are_predicted_persons(rows: Sequence[list[float]], name: str) -> bool:
+    """Whether a person's 17 keypoints with their scores follow each box.
 
     A polygon of 27 or 28 corners is as long as a person's row. Raises :class:`InputError` if rows fit neither reading.
     """
-    labelled = all(len(row) > 7 and len(row) % 3 == 2 and set(row[7::3]) <= {0, 1, 2} for row in rows)
-    if labelled and any(len(row) > 11 or row[7] == 2 for row in rows):  # else polygons with an id
-        return True
     if not rows or not all(0 < len(row) - HUMAN_POSE <= 3 for row in rows):
         return False
     values = np.array([row[1 : HUMAN_POSE + 1] for row in rows])
     sample = values[:: max(1, len(rows) // SAMPLED_ROWS), : HUMAN_POSE - 1]
     if np.mean([_is_tangled(row.reshape(-1, 2)) for row in sample]) <= 0.5:
         return False
-    keypoints = values[:, 4:].reshape(len(rows), -1, 3)
-    is_near = np.abs(keypoints[..., :2] - values[:, None, :2]) <= MAX_KEYPOINT_OFFSET * values[:, None, 2:4]
-    is_found = keypoints[..., 2] >= MIN_KEYPOINT_SCORE
-    if (is_found & ~is_near.all(axis=2)).sum() <= MAX_STRAY_SHARE * is_found.sum():
+    if _lie_in_their_boxes(values):
         return True
     why = "as polygons its rows cross themselves, and as poses their keypoints lie far outside their boxes"
     raise InputError(f"{name} is ambiguous", why, "keep only the boxes, or convert the file to COCO")
+
+
+def _lie_in_their_boxes(values: np.ndarray) -> bool:
+    """Whether nearly all of the found keypoints in rows [N, 4 + 3 K] lie near the box that the row begins with."""
+    keypoints = values[:, 4:].reshape(len(values), -1, 3)
+    is_near = np.abs(keypoints[..., :2] - values[:, None, :2]) <= MAX_KEYPOINT_OFFSET * values[:, None, 2:4]
+    is_found = keypoints[..., 2] >= MIN_KEYPOINT_SCORE
+    return bool((is_found & ~is_near.all(axis=2)).sum() <= MAX_STRAY_SHARE * is_found.sum())
 
 
 def _is_tangled(corners: np.ndarray) -> bool:

@@ -17,14 +17,13 @@ from everypoint.base.artifacts.pickles import integers_under
 from everypoint.config.reading.yaml_file import read_yaml
 from everypoint.data.points.images import LabelledImage, check_images
 from everypoint.data.points.labels import Cells, Collected, Labels, Source
-from everypoint.data.points.projects import LABELLED, project_folder, table_of, tables_in
+from everypoint.data.points.projects import LABELLED, is_folder_of, project_folder, table_of, tables_in
 from everypoint.data.points.query_rows import text_in
 from everypoint.data.points.table import NAMES, TITLE_LINES, Table, plain
 from everypoint.data.points.visibility import Status
 from everypoint.data.video.decoding.image_header import image_size
 from everypoint.data.video.decoding.images import decode_image
 from everypoint.data.video.paths import bytes_of, shown
-from everypoint.data.video.sources.names import likeness_of
 from everypoint.data.video.timing.photos import photos_in
 from everypoint.errors import ConfigError, InputError, some
 
@@ -56,7 +55,7 @@ def read(source: Source) -> Labels | None:
     predicted = not folder or name.startswith("machinelabels") or scorer.startswith(NETWORKS)
     # Refined labels keep their old likelihood.
     status = Status.PREDICTED if predicted and "collecteddata" not in name else Status.VISIBLE
-    crops = [] if scorer == "everypoint" else _crops(config, folder)
+    crops = [] if scorer == "everypoint" else _crops(config, lambda name: name == folder)
     assumed = functools.cache(lambda: _assumed(source, crops, known=bool(config) or scorer == "everypoint"))
     origin = None if folder else _origin_of_results(source.path, source.video)
     images: dict[int, LabelledImage] = {}
@@ -130,8 +129,8 @@ def _folder(source: Source, table: Table, index_columns: int) -> str:
     folders = list(filter(None, dict(_image(cells[:index_columns]) for _, cells in table.rows())))
     scorer, stem = table.header[index_columns], source.video.stem
     analysed = scorer.lower().startswith(NETWORKS) and re.match(rf"(.+?)[-_. ]*{re.escape(scorer)}", source.path.name)
-    videos = folders or ([analysed[1]] if analysed else [])  # without their suffixes, so any stands in below
-    own = [name for name in videos if name == stem] or [of for of in videos if likeness_of(f"{of}.mp4", source.video)]
+    videos = folders or ([analysed[1]] if analysed else [])
+    own = [name for name in videos if name == stem] or [of for of in videos if is_folder_of(of, source.video)]
     needs_name = len(videos) > 1 if source.entry is None else bool(videos)  # frames in memory take the only video
     if needs_name and not own:
         cure = f"if the video was renamed, correct its name in the table's {'rows' if folders else 'name'}"
@@ -139,10 +138,11 @@ def _folder(source: Source, table: Table, index_columns: int) -> str:
     return (own or folders)[0] if folders else ""
 
 
-def _crops(config: dict[str, Any], folder: str) -> list[list[int]]:
-    """The crops x1, x2, y1, y2 of a project: that of the labelled images in a folder, and that of analyses."""
+def _crops(config: dict[str, Any], is_chosen: Callable[[str], bool]) -> list[list[int]]:
+    """The crops x1, x2, y1, y2 of a project: those of the labelled images in chosen folders, and that of analyses."""
     videos = config["video_sets"].items() if isinstance(config.get("video_sets"), dict) else ()
-    texts = [of.get("crop") for key, of in videos if PureWindowsPath(str(key)).stem == folder and isinstance(of, dict)]
+    chosen = [of for key, of in videos if is_chosen(PureWindowsPath(str(key)).stem)]
+    texts = [of.get("crop") for of in chosen if isinstance(of, dict)]
     texts.append(config.get("cropping") and [config.get(key) for key in ("x1", "x2", "y1", "y2")])
     return [crop for text in texts if len(crop := list(map(int, re.findall(r"\d{1,9}", str(text))))) == 4]
 
@@ -213,7 +213,8 @@ def surroundings(table: Path, video: Path) -> list[Any]:
         if b"scorer" not in bytes_of(table, 32).replace(b"\0", b"").lower():
             return []
         config = _config(table, video)
-        found = [config.get("skeleton"), _crops(config, video.stem), _origin_of_results(table, video)]
+        crops = _crops(config, lambda name: is_folder_of(name, video))
+        found = [config.get("skeleton"), crops, _origin_of_results(table, video)]
     except InputError:  # the job that reads the table explains that
         return []
     return found if any(found) else []

@@ -17,7 +17,8 @@ from everypoint.data.video.units import seconds
 from everypoint.errors import InputError
 
 NAMES = OURS | {"track": ("particle", "trajectory", "tid"), "cluster": ("cid",)}
-ROUNDED = 0.001  # times have three decimals
+ROUNDED = 0.001  # times have three decimals by default
+CURE = "add a column frame, from 0"
 
 log = logging.getLogger(__name__)
 
@@ -49,24 +50,37 @@ def _frames(source: Source, times: np.ndarray, unit: str, *, is_mtrackj: bool) -
     """
     if unit in ("", FROM_1) and _are_frames(times - (unit == FROM_1), ROUNDED):
         return times - (unit == FROM_1)
-    meta, why, cure = source.meta, f"its t is in {shown(unit)}", "add a column frame, from 0"
-    rate = np.nan if meta.assumed_rate else meta.fps * (seconds(unit) or np.nan)
-    is_timed = (is_mtrackj or bool(meta.playback_fps)) and _are_frames(times * rate, ROUNDED * rate)
-    if is_mtrackj and not meta.playback_fps and rate != 1 and _are_frames(times, ROUNDED):
-        fits_rate = is_timed and (source.last_frame is None or round(times.max(initial=0) * rate) <= source.last_frame)
-        step = np.gcd.reduce(times.round().astype(int))  # more than 1 may be the interval
-        if step == 0 or (step == 1 and not fits_rate):
-            log.warning("%s has no frame numbers; a frame is taken as 1 %s", source.name, shown(unit))
-            return times
-        interval = f"{1 / rate if fits_rate else step:g} {shown(unit)}"
-        why += (
-            f" and has only whole numbers, so a frame may last 1 {shown(unit)}, as by default in ImageJ, or {interval}"
-        )
-        cure = f"if they count frames, rename that column to frame; otherwise {cure}"
-    elif is_timed:
-        log.warning("%s has no frame numbers; a frame is taken as %g %s", source.name, 1 / rate, shown(unit))
-        return times * rate
-    raise InputError(f"{source.name} cannot be used", why, cure)
+    meta, is_calibrated_stack = source.meta, bool(source.meta.playback_fps)
+    rate = np.nan if meta.assumed_rate else meta.fps * (seconds(unit) or np.nan)  # frames per unit
+    fits_rate = (is_mtrackj or is_calibrated_stack) and _are_frames(times * rate, ROUNDED * rate)
+    if is_mtrackj and not is_calibrated_stack and rate != 1 and _are_frames(times, ROUNDED):
+        _require_default_interval(source, times, unit, rate if fits_rate else None)
+        rate = 1
+    elif not fits_rate:
+        raise InputError(f"{source.name} cannot be used", f"its t is in {shown(unit)}", CURE)
+    elif _last_digit(times) * rate > 1:
+        why = f"its t has too few decimals to tell frames of {1 / rate:g} {shown(unit)} apart"
+        raise InputError(f"{source.name} cannot be used", why, CURE)
+    log.warning("%s has no frame numbers; a frame is taken as %g %s", source.name, 1 / rate, shown(unit))
+    return times * rate
+
+
+def _require_default_interval(source: Source, times: np.ndarray, unit: str, rate: float | None) -> None:
+    """Raise :class:`InputError` if whole times also fit the video's ``rate``, or a longer interval than 1."""
+    last, step = source.last_frame, np.gcd.reduce(times.round().astype(int))
+    is_in_video = rate and (last is None or round(times.max(initial=0) * rate) <= last)
+    if step > 1 or (step == 1 and is_in_video):
+        other, unit = 1 / rate if rate and is_in_video else step, shown(unit)
+        lengths = f"1 {unit}, as by default in ImageJ, or {other:g} {unit}"
+        why = f"its t is in {unit} and has only whole numbers, so a frame may last {lengths}"
+        cure = f"if they count frames, rename that column to frame; otherwise {CURE}"
+        raise InputError(f"{source.name} cannot be used", why, cure)
+
+
+def _last_digit(times: np.ndarray) -> float:
+    """The value of the last decimal place that times use, which is the third or a later one."""
+    places = next((places for places in range(3, 9) if np.array_equal(times, times.round(places))), 9)
+    return 10.0**-places
 
 
 def _are_frames(numbers: np.ndarray, tolerance: float) -> bool:

@@ -278,16 +278,16 @@ def _by_axes(path: Path, selection: Selection) -> tuple[list[Page], list[str]]:
             count = min(stack_axes.length_of(axes), (stored - first.dataoffsets[0]) // first.nbytes, MAX_PAGES)
             images = [images[0]._replace(skipped=skipped) for skipped in range(count)] or images
         selects_colour = selection.channel is not None and first.samplesperpixel > 1 and "C" not in dict(axes)
-        if selects_colour or of_samples not in "CS":  # tifffile stores an axis of three or four images like colours
+        samples_are_images = of_samples not in "CS"  # tifffile stores an axis of three or four images like colours
+        if selects_colour or samples_are_images:
             axes, samples = [*axes, (of_samples.replace("S", "C"), first.samplesperpixel)], range(first.samplesperpixel)
             images = [image._replace(samples=(sample,)) for image in images for sample in samples]
         elif of_samples == "C":
             images = [image._replace(samples=(0, 1, 2) if first.photometric == _RGB else (0,)) for image in images]
         elif _has_alpha(first):
             notes.append("its fourth channel is declared as transparency, so its frames are shown over black")
-    if (
-        [letter for letter, _ in axes] == ["C"] and header.ome and selection.channel is None
-    ):  # so tifffile calls an unnamed axis
+    has_only_channels = [letter for letter, _ in axes] == ["C"]  # which is what tifffile calls an unnamed axis
+    if has_only_channels and header.ome and selection.channel is None:
         axes, notes = [], ["its OME-XML has channels but no moments, so each channel counts as a frame"]
     if ".ome." in name.lower() and not header.fields:
         notes.append("its OME-XML is missing or damaged, so each page counts as a frame, even of another channel")

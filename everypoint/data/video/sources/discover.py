@@ -68,6 +68,12 @@ class Entry:
         """Its ``path``, and the further files of its recording."""
         return self.path, *self.further
 
+    @property
+    def named_path(self) -> Path:
+        """The absolute path that has the video's name: its own, or that of the folder around ``color``."""
+        path = self.path.absolute()
+        return path.parent if path.name == "color" else path
+
     def with_clock(self, clock: str) -> Entry:
         """The entry that is read with this value of ``frames.clock``, unless that is the default."""
         return self if clock == "auto" else replace(self, clock=clock)

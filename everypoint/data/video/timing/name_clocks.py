@@ -105,7 +105,10 @@ def _matches(pattern: str, stems: Sequence[str]) -> list[re.Match[str]]:
 
 
 def _unix(matches: list[re.Match[str]], *, is_told: bool) -> Clock | None:
-    """The clock of Unix times; None for consecutive numbers. Ten digits alone may be an id, so they get a doubt."""
+    """The clock of Unix times.
+
+    Unless ``frames.clock`` or a decimal point confirms it, consecutive numbers are none, and whole seconds get a doubt.
+    """
     clock = _clock(matches, [int(match["whole"]) for match in matches], 1)
     if is_told or matches[0]["point"] == ".":
         return clock

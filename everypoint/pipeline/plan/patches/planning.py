@@ -28,7 +28,7 @@ def before_planning() -> None:
 
 
 def before_scheduling(workflow: Any) -> None:
-    """Collect garbage as usual in a real run. A dry run without ``-p`` loses the commands of our rules."""
+    """Collect garbage as usual in a real run. A dry run that prints no commands gets none to format."""
     if not workflow.dryrun:
         gc.set_threshold(*_usual_thresholds)
     elif not workflow.output_settings.printshellcmds:

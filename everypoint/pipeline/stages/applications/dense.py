@@ -15,7 +15,7 @@ from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.jobs import costs
-from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, UserFile, gpu_unless_fast
+from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, UserFile, gpu_by_preset
 from everypoint.pipeline.stages.framework.video import job_footage
 from everypoint.pipeline.stages.tracks import open_clip, prepare_tracker
 
@@ -83,7 +83,7 @@ STAGE = Stage(
     loads_bundled_weights=True,
     gpu_speed=8.0,
     needs_device=lambda step: step.options.needs_device,
-    gpu_choice=gpu_unless_fast,
+    gpu_choice=gpu_by_preset,
     tracks=True,
     cost=_cost,
     imports=("everypoint.trackers.clip",),

@@ -8,7 +8,7 @@ from everypoint.base.artifacts.surfaces import save_surfaces
 from everypoint.config.cost import Cost
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, gpu_unless_fast
+from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, gpu_by_preset
 
 VERSION = 1
 FRAMES_OF_WORK = 20  # as many pictures of depth take about as long
@@ -34,7 +34,7 @@ STAGE = Stage(
     role=Role.PRESENTATION,
     outputs=("surfaces.npz",),
     gpu_speed=60.0,
-    gpu_choice=gpu_unless_fast,
+    gpu_choice=gpu_by_preset,
     cost=_cost,
     imports=("torch",),
 )

@@ -171,7 +171,9 @@ class Command:
             for name, paths in self._inputs.items()
         }
         step.video.shot = shot_of(inputs)
-        key = Keys(lambda _, key: key.digest != wanted, lambda _, key: key.digest == wanted).derive(step, inputs)
+        # The plan has chosen among the variants of a key, so take the one that it has named.
+        keys = Keys(lacks_weights=lambda _, key: key.digest != wanted, is_made=lambda _, key: key.digest == wanted)
+        key = keys.derive(step, inputs)
         if key.digest == wanted:
             return key
         if self._flags.why == RESTORING:

@@ -160,8 +160,8 @@ class Step:
         return self.stage.cost(self)
 
 
-def gpu_unless_fast(step: Step) -> GpuChoice:
-    """The ``gpu_choice`` of a stage whose jobs are short for the fast models, which learn from long tracks."""
+def gpu_by_preset(step: Step) -> GpuChoice:
+    """The fast presets, which have the section ``long_tracks``, request a GPU only for long jobs; all others always."""
     return GpuChoice.IF_LONG if getattr(step.preset, "long_tracks", None) else GpuChoice.ALWAYS
 
 

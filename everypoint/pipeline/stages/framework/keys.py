@@ -116,24 +116,32 @@ def shot_of(inputs: Mapping[str, list[Key]]) -> int:
 
 
 def _frames_for(stage: Stage, frames: Key) -> str:
-    """The digest by which frames count in the key of a stage. A new version of their stage outdates no model."""
+    """The digest by which frames count in the key of a stage.
+
+    A new version of their stage must outdate no model. So expensive stages count only the pixels, and objects, which
+    models read, count a version of their own.
+    """
     if stage.role is Role.EXPENSIVE:
         return _pixels(frames)
     if stage.folder != "objects" or "version" not in frames.parts:
         return frames.digest
-    corrections = max(0, frames.parts["version"] - frames_stage.VERSION)
-    return Key.of({**frames.parts, "version": frames_stage.OBJECTS_VERSION + corrections}, {}).digest
+    return Key.of({**frames.parts, "version": frames_stage.OBJECTS_VERSION + _corrections_in(frames)}, {}).digest
+
+
+def _corrections_in(frames: Key) -> int:
+    """By how much the version of these very frames exceeds that of their stage."""
+    return int(max(0, frames.parts.get("version", 0) - frames_stage.VERSION))
 
 
 def _pixels(frames: Key) -> str:
     """The key of the frames alone. Their times and their description do not affect an expensive stage."""
     parts, files = dict(frames.parts), frames.parts.get("files")
-    parts["version"] = [frames_stage.PIXELS_VERSION, max(0, parts.get("version", 0) - frames_stage.VERSION)]
-    parts["inputs"] = parts.get("shot") and stage_named("shots").version  # they have the same files and options
+    parts["version"] = [frames_stage.PIXELS_VERSION, _corrections_in(frames)]
+    parts["inputs"] = parts.get("shot") and stage_named("shots").version  # a shot depends on how cuts are found
     if isinstance(files, list):
         content, kind, *others = files
         parts["files"], options = [parts.pop("pixels", content), kind, *others], parts.get("options", {})
-        is_one_file = kind == "video" and len(others) == 3  # the names of joined files would follow
+        is_one_file = kind == "video" and len(others) == 3  # key, selector and rate; see _files
         if is_one_file and options.keys().isdisjoint(("frames.start_time", "frames.end_time")):
             parts["options"] = {path: value for path, value in options.items() if path != "frames.clock"}
     return Key.of(parts, {}).digest

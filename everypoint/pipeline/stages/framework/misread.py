@@ -37,11 +37,11 @@ def was_misread(entry: Entry) -> bool:
 
 
 def _may_have_lost_frames(entry: Entry) -> bool:
-    """Whether a clock of whole seconds suggests an overlap that may be none. A last frame was then dropped."""
+    """Whether a clock of whole seconds suggests an overlap that may be none. Release 0.8 then dropped a frame."""
     from everypoint.data.video.decoding.joined import gaps_by_headers
 
-    gaps = gaps_by_headers(entry)
-    return any(gap.slack > 1 and -gap.slack - 1 / fps <= gap.seconds < -0.5 / fps for gap, fps in gaps)
+    in_whole_seconds = [(gap, fps) for gap, fps in gaps_by_headers(entry) if gap.slack > 1]
+    return any(-gap.slack - 1 / fps <= gap.seconds < -0.5 / fps for gap, fps in in_whole_seconds)
 
 
 def _may_be_reordered(stems: list[str]) -> bool:

@@ -12,7 +12,7 @@ import numpy as np
 from everypoint.config.cost import Size
 from everypoint.config.trackers import Preset
 from everypoint.config.user import Config
-from everypoint.data.points.projects import LABELLED, TABLES, table_of
+from everypoint.data.points.projects import LABELLED, TABLES, is_folder_of, table_of
 from everypoint.data.video.datasets.registry import reader_of
 from everypoint.data.video.sources import badja
 from everypoint.data.video.sources.content import content_of
@@ -154,9 +154,9 @@ def files_beside(entry: Entry) -> dict[str, Path]:
     if entry.annotations and badja.is_joints(entry.annotations) and not reader_of(entry):
         found |= {f"annotations {n}": folder for n, folder in enumerate(badja.mask_folders(entry.annotations))}
     if entry.queries:
-        table = table_of(entry.queries, entry.path)
+        table = table_of(entry.queries, entry.named_path)
         folder = table.absolute().parent
-        if folder.parent.name == LABELLED or (folder.name == entry.path.stem and table.match(TABLES)):
+        if folder.parent.name == LABELLED or (table.match(TABLES) and is_folder_of(folder.name, entry.named_path)):
             found["queries folder"] = table.parent  # the sizes of its images tell how the labels are cropped
         elif table != entry.queries:
             found["queries table"] = table

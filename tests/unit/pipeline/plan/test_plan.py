@@ -211,6 +211,22 @@ def test_a_table_of_deeplabcut_depends_on_the_crop_and_skeleton_of_its_project(v
     assert len(set(map(digest, configs))) == 4
     assert digest("iteration: 1") == digest("iteration: 0")
     assert digest(f"{crops[0]}\niteration: 1") == digest(crops[0])
+    in_capitals, of_another_video = (crops[1].replace("a.mp4", name) for name in ("A.avi", "b.mov"))
+    assert digest(in_capitals) != digest("iteration: 0") == digest(of_another_video)
+
+
+def test_images_in_a_folder_color_depend_on_their_table_in_a_project_of_deeplabcut(videos):
+    (videos / "mouse").mkdir()
+    (videos / "c").rename(videos / "mouse/color")
+    (labelled := videos / "project/labeled-data/mouse").mkdir(parents=True)
+    (videos / "project/config.yaml").write_text("iteration: 0")
+    (videos / "clips.csv").write_text("video,queries\nmouse,project/config.yaml\n")
+
+    def digest(row):
+        (labelled / "CollectedData_kim.csv").write_text(f"scorer,kim,kim\nbodyparts,nose,nose\ncoords,x,y\n{row}")
+        return key_of(plan_of(videos="videos/clips.csv", methods=["chain"]), "queries", "mouse")
+
+    assert digest("labeled-data/mouse/1.png,2,3") != digest("labeled-data/mouse/1.png,20,3")
 
 
 def test_a_misspelt_video_names_the_nearest(videos):
