@@ -100,7 +100,7 @@ scripts:
   labels: {command: accuracy/labels.py, trackers: [draft, quick], revision: 3}
   cameras: {command: accuracy/geometry.py paths --colmap, by_name: true}
   camera-variants: {command: accuracy/geometry_sweep.py cameras --seed 2, by_name: true}
-  objects: {command: accuracy/objects.py mask --clips dance-twirl kite-surf libby car-roundabout, by_name: true}
+  objects: {command: accuracy/objects.py mask boxes --clips dance-twirl kite-surf libby car-roundabout, by_name: true}
   streaming: {command: speed/streaming.py 18000 --preset draft --only track, trackers: [draft], by_name: true}
   planning: {command: speed/scale.py 1000 10000, by_name: true}
   shards-planning: {command: speed/shards.py plan 1000 100000, by_name: true}

@@ -4,7 +4,7 @@
 
 "mask" starts from the first mask, and "box" from a box around each object.
 "boxes" has a box in every frame, as from a detector: each side is off by 5 % of the box's size (standard deviation).
-A cell has the intersection over union and the boundary F-measure in %, as means over objects and frames, the flicker,
+A row has the intersection over union and the boundary F-measure in %, as means over objects and frames, the flicker,
 and the processor time in seconds per object and 90 frames, on one thread in float32. Flicker counts the pixels per
 frame that are wrong there and right in both neighbouring frames, while their true label stays the same.
 
@@ -34,6 +34,7 @@ from everypoint.pipeline.clip.arguments import asked_objects
 
 WORK = ROOT / "benchmarks" / "out" / "objects"
 NEAR = 0.008  # of the diagonal, within which two boundaries match, as in DAVIS's evaluation
+HEADER = ["clip", "prompt", "intersection over union, %", "boundary F, %", "flicker, px", "seconds"]
 
 
 @functools.cache
@@ -105,8 +106,9 @@ if __name__ == "__main__":
     provide_data()
     torch.set_num_threads(1)
     cv2.setNumThreads(1)
-    table = {name: np.array([kept(name, method) for method in given.methods]) for name in given.clips}
-    for title, names in (("tuning clips", TUNING), ("held-out clips", HELD_OUT)):
-        table |= {title: np.mean([table[name] for name in names], 0)} if table.keys() >= set(names) else {}
-    rows = [[name, *(", ".join(f"{value:.1f}" for value in cell) for cell in cells)] for name, cells in table.items()]
-    print(provenance(), markdown(["clip", *given.methods], rows), sep="\n\n")
+    rows = [
+        [name, method, *(f"{value:.1f}" for value in kept(name, method))]
+        for name in given.clips
+        for method in given.methods
+    ]
+    print(provenance(), markdown(HEADER, rows), sep="\n\n")
