@@ -65,7 +65,7 @@ easy:
   suite: easy
   columns:
     - {title: "scenes that pass, %", value: passed, times: 100, digits: 0}
-    - {title: "worst scene, %", value: exact, by: min, digits: 0}
+    - {title: "frames that pass in the worst scene, %", value: exact, by: min, digits: 0}
 
 balls:
   suite: balls
@@ -74,7 +74,7 @@ balls:
     - &least {title: "in the worst clip, %", value: followed, by: min, digits: 0}
     - &far {title: "far off, %", value: misleading}
     - {<<: *followed, title: "rendered: followed, %", suite: rendered-balls}
-    - {<<: *far, suite: rendered-balls}
+    - {<<: *far, title: "rendered: far off, %", suite: rendered-balls}
 
 identical:
   suite: identical
@@ -95,7 +95,7 @@ badja:
   suite: badja
   columns:
     - {title: PCK-T, value: pck_t}
-    - {title: and called visible, value: pck_t_visible}
+    - {title: right and called visible, value: pck_t_visible}
     - {title: bear, value: pck_t, clips: [bear]}
     - {title: camel, value: pck_t, clips: [camel]}
     - {title: cows, value: pck_t, clips: [cows]}
