@@ -90,7 +90,7 @@ scripts:
     command: speed/waiting.py
     timing: true
     trackers: [draft, live, quick, motion-model, cadex-fast, omnimotion-fast, omnimotion-raft]
-    revision: 2
+    revision: 3
   cores: {command: speed/cores.py, trackers: [quick], timing: true, by_name: true}
   first-run: {command: speed/first_run.py demo, timing: true, trackers: [quick, cadex-fast, omnimotion-fast]}
   noise: {command: accuracy/gate.py --noise, by_name: true}

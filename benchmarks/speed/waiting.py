@@ -3,6 +3,7 @@
     python benchmarks/speed/waiting.py [--methods quick draft]
 
 Each run includes Snakemake's start, the overlays and the report. A small run before them compiles the loops.
+Single times vary by a fifth, so the table has the medians of alternating runs.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ from __future__ import annotations
 import argparse
 import json
 import os
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -25,7 +27,9 @@ from benchmarks.workflow.tracking import ONE_THREAD
 CLIP = CLIPS / "goat" / "color"
 MODELS = ("motion-model", "cadex-fast", "omnimotion-fast", "omnimotion-raft")
 METHODS = ("draft", "live", "quick", *MODELS)
-HEADER = ["preset", "seconds on one core", "on two", "gain", "memory, MB", "disk, MB"]
+HEADER = ["preset", "seconds on one core", "on two", "gain", "memory, MB", "disk, MB", "runs of each"]
+REPEATS = 3
+ENOUGH_SECONDS = 400  # a preset whose runs have taken so long is not repeated
 
 
 class Cost(NamedTuple):
@@ -54,11 +58,20 @@ def cost(methods: list[str], cores: int, **config: object) -> Cost:
     return Cost(seconds, usage.ru_maxrss / 1024, disk / 1e6)
 
 
+def median(runs: list[Cost]) -> Cost:
+    """The median of each quantity."""
+    return Cost(*(statistics.median(values) for values in zip(*runs, strict=True)))
+
+
 def row(method: str) -> list[str]:
     """The cells of one preset. Its memory is that on two cores."""
-    one, two = cost([method], 1), cost([method], 2)
+    pairs: list[tuple[Cost, Cost]] = []
+    deadline = time.monotonic() + ENOUGH_SECONDS
+    while len(pairs) < REPEATS and time.monotonic() < deadline:
+        pairs.append((cost([method], 1), cost([method], 2)))
+    one, two = median([on_one for on_one, _ in pairs]), median([on_two for _, on_two in pairs])
     times = f"{one.seconds:.0f}", f"{two.seconds:.0f}", f"{one.seconds / two.seconds:.2f}"
-    return [f"`{method}`", *times, f"{two.memory_mb:.0f}", f"{two.disk_mb:.0f}"]
+    return [f"`{method}`", *times, f"{two.memory_mb:.0f}", f"{two.disk_mb:.0f}", str(len(pairs))]
 
 
 if __name__ == "__main__":
