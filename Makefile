@@ -3,7 +3,9 @@ SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
 
-PYTHON ?= python3
+# Not 3.15, for which h5py and numexpr have no build yet. The extra `all` needs both.
+PYTHON_VERSION := $(shell cat .python-version)
+PYTHON ?= python$(PYTHON_VERSION)
 THREADS ?= 2
 BIN := .venv/bin
 # 12: a torch for drivers 525 to 579 and for the V100. .venv keeps the choice, so later commands need not repeat it.
@@ -11,6 +13,7 @@ TORCH_CUDA ?= $(if $(wildcard .venv/stamp-cuda12),12,13)
 $(if $(filter 12 13,$(TORCH_CUDA)),,$(error TORCH_CUDA must be 12 or 13, not '$(TORCH_CUDA)'))
 OLDER_TORCH := $(if $(filter 12,$(TORCH_CUDA)),requirements-cuda12.lock)
 NO_ARM_BUILD := on ARM, the torch of TORCH_CUDA=12 has no CUDA; run make venv, then install a build from pytorch.org into .venv
+OTHER_PYTHON := make needs Python $(PYTHON_VERSION), and $(PYTHON) is missing or another version. Install it, for example with 'uv python install $(PYTHON_VERSION)', or run: make PYTHON=/path/to/python$(PYTHON_VERSION)
 STAMP := .venv/stamp$(if $(OLDER_TORCH),-cuda12)
 # Marks the entries of a lock file that belong to a build of torch.
 MARK_TORCH := /^[a-z0-9]/ {torch = /^(torch==|torchvision==|triton==|nvidia-|cuda-)/}
@@ -39,7 +42,7 @@ test test-all test-slurm: export PYTHONDONTWRITEBYTECODE :=
 help: ## Show this list.
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 	@echo
-	@echo "  PYTHON=python3.12 make ... picks the interpreter of a new .venv; THREADS=n how many tests run at once (now $(THREADS))."
+	@echo "  PYTHON=/path/to/python$(PYTHON_VERSION) make ... picks the interpreter of a new .venv; THREADS=n how many tests run at once (now $(THREADS))."
 	@echo "  make venv TORCH_CUDA=12 installs a torch for NVIDIA drivers older than 580, and for the V100."
 
 demo: $(STAMP) ## Track a clip, fit two models and score a scene; ends with the path of the report.
@@ -106,14 +109,14 @@ format: $(STAMP) ## Rewrite Python and Snakemake files in the project's style.
 	@$(BIN)/snakefmt Snakefile rules pips_training training benchmarks/Snakefile everypoint/interfaces/commands/check
 
 lock: $(STAMP) ## Update requirements.lock from pyproject.toml, and keep locked versions that still fit.
-	@$(BIN)/uv pip compile -q pyproject.toml --extra all --extra dev --extra slurm --universal --python-version 3.11 \
+	@$(BIN)/uv pip compile -q pyproject.toml --extra all --extra dev --extra slurm --universal --python-version $(PYTHON_VERSION) \
 	    --generate-hashes --no-annotate --custom-compile-command "make lock" -o requirements.lock
 	@$(MAKE) --no-print-directory lock-cuda12
 
 # torch 2.10 is the last release whose default build is for CUDA 12. Its other requirements come from requirements.lock.
 lock-cuda12:
 	@{ echo "# Written by make lock. With TORCH_CUDA=12, these replace torch and its CUDA libraries in requirements.lock."; \
-	    printf 'torch==2.10.0\ntorchvision==0.25.0\n' | $(BIN)/uv pip compile -q - --universal --python-version 3.11 \
+	    printf 'torch==2.10.0\ntorchvision==0.25.0\n' | $(BIN)/uv pip compile -q - --universal --python-version $(PYTHON_VERSION) \
 	    --generate-hashes --no-annotate | awk '$(MARK_TORCH) torch'; } > requirements-cuda12.lock
 
 clean: ## Remove the demo's files and caches; results/, videos/, .snakemake and .venv stay.
@@ -126,13 +129,13 @@ distclean: clean ## As clean, and remove .venv too.
 venv: $(STAMP) ## Make or refresh .venv and do nothing else.
 
 # Everything comes by hash from requirements.lock, uv included; nothing that is not pinned is fetched.
-$(STAMP): requirements.lock $(OLDER_TORCH) pyproject.toml
-	@$(PYTHON) -c 'import sys; sys.version_info >= (3, 11) or sys.exit("everypoint needs Python 3.11 or newer; $(PYTHON) is " + sys.version.split()[0] + ". Run: make PYTHON=/path/to/a/newer/python3")'
+$(STAMP): requirements.lock $(OLDER_TORCH) pyproject.toml .python-version
+	@$(PYTHON) --version 2>&1 | grep -q '^Python $(PYTHON_VERSION)\.' || { echo "$(OTHER_PYTHON)" >&2; exit 1; }
 	@$(if $(and $(OLDER_TORCH),$(filter aarch64,$(shell uname -m))),$(error $(NO_ARM_BUILD)))
-	@echo "everypoint: installing into .venv (about $(if $(OLDER_TORCH),9,7) GB; half a minute to some minutes)"
+	@echo "everypoint: installing into .venv (about $(if $(OLDER_TORCH),9,8) GB; half a minute to some minutes)"
 	@# The libraries of CUDA 12 and 13 share file names, so a change of the build starts from scratch.
 	@$(if $(filter-out $@,$(wildcard .venv/stamp .venv/stamp-cuda12)),rm -rf .venv)
-	@$(BIN)/python -m pip --version >/dev/null 2>&1 || $(PYTHON) -m venv --clear .venv
+	@$(BIN)/python$(PYTHON_VERSION) -m pip --version >/dev/null 2>&1 || $(PYTHON) -m venv --clear .venv
 	@$(PRINT_LOCK) > .venv/all.lock
 	@awk '/^[a-z0-9]/ {part = /^uv==/ ? "uv" : "rest"} part {print > (".venv/" part ".lock")}' .venv/all.lock
 	@if $(PIP) --require-hashes -r .venv/uv.lock; then \

@@ -3,30 +3,30 @@ channels:
   - conda-forge
   - nodefaults
 dependencies:
-  - python=3.11
+  - python=3.14
   - pip
   - pip:
       - av==19.2.0
       - cachetools==8.0.5
-      - filelock==4.2.11
-      - huggingface-hub==2.4.0
-      - imagecodecs==2026.3.6
+      - filelock==4.7.0
+      - huggingface-hub==2.9.0
+      - imagecodecs==2027.1.1
       - jinja2==3.1.6
       - llvmlite==0.50.0
       - matplotlib==3.11.2
       - numba==0.68.1
-      - numpy==2.4.6
-      - opencv-python-headless==5.0.0.93
-      - pillow==13.0.0
-      - platformdirs==4.14.5
+      - numpy==2.5.5
+      - opencv-python-headless==5.1.0.95
+      - pillow==13.1.0
+      - platformdirs==4.16.0
       - psutil==7.2.2
       - pyarrow==27.0.0
-      - pydantic==2.14.3
-      - pyyaml==6.0.3
+      - pydantic==2.14.4
+      - pyyaml==6.0.5
       - rich==15.0.0
-      - scipy==1.17.1
+      - scipy==1.18.1
       - sleap-io==0.9.5
       - tenacity==9.2.1
-      - tifffile==2026.3.3
-      - tqdm==4.70.1
+      - tifffile==2027.1.6
+      - tqdm==4.70.2
       - tzdata==2026.6

@@ -3,33 +3,33 @@ channels:
   - conda-forge
   - nodefaults
 dependencies:
-  - python=3.11
+  - python=3.14
   - pip
   - pip:
       - av==19.2.0
       - cachetools==8.0.5
-      - filelock==4.2.11
-      - huggingface-hub==2.4.0
-      - imagecodecs==2026.3.6
+      - filelock==4.7.0
+      - huggingface-hub==2.9.0
+      - imagecodecs==2027.1.1
       - llvmlite==0.50.0
       - numba==0.68.1
-      - numpy==2.4.6
-      - opencv-python-headless==5.0.0.93
-      - pillow==13.0.0
-      - platformdirs==4.14.5
+      - numpy==2.5.5
+      - opencv-python-headless==5.1.0.95
+      - pillow==13.1.0
+      - platformdirs==4.16.0
       - psutil==7.2.2
       - pyarrow==27.0.0
-      - pydantic==2.14.3
-      - pyyaml==6.0.3
+      - pydantic==2.14.4
+      - pyyaml==6.0.5
       - rich==15.0.0
       - safetensors==0.8.0
-      - scipy==1.17.1
-      - tensorboard==2.21.0
+      - scipy==1.18.1
+      - tensorboard==2.22.0
       - tenacity==9.2.1
-      - tifffile==2026.3.3
-      - timm==1.0.31
-      - torch==2.11.0
-      - torchvision==0.26.0
-      - tqdm==4.70.1
-      - transformers==5.23.0
+      - tifffile==2027.1.6
+      - timm==1.1.0
+      - torch==2.16.0
+      - torchvision==0.29.2
+      - tqdm==4.70.2
+      - transformers==5.27.1
       - tzdata==2026.6

@@ -52,7 +52,7 @@ __all__ = [
     "segment",
     "track",
 ]
-system.allow_forks()  # by which multiprocessing starts its workers on Linux
+system.allow_forks()  # for the workers of multiprocessing
 
 HELD_BY_TRACKS = 50e6  # bytes of frames; what `track` returns reads more from the file on demand
 

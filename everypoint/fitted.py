@@ -37,7 +37,7 @@ from everypoint.pipeline.plan import in_process
 from everypoint.results import Dense, Geometry, Tracks
 
 __all__ = ["Model", "fit", "load_model"]
-system.allow_forks()  # by which multiprocessing starts its workers on Linux
+system.allow_forks()  # for the workers of multiprocessing
 
 
 class Model:

@@ -11,7 +11,7 @@ The last dimension of points is (x, y); that of queries is (t, x, y).
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
@@ -19,10 +19,8 @@ if TYPE_CHECKING:  # importing torch takes seconds, and jobs that only scale coo
     import torch
     from torch import Tensor
 
-Points = TypeVar("Points", np.ndarray, "Tensor")
 
-
-def raster_to_index(xy: Points) -> Points:
+def raster_to_index[Points: (np.ndarray, Tensor)](xy: Points) -> Points:
     """Convert raster coordinates to index coordinates.
 
     >>> raster_to_index(np.array([0.5, 0.5])).tolist()  # the centre of the first pixel
@@ -31,7 +29,7 @@ def raster_to_index(xy: Points) -> Points:
     return xy - 0.5
 
 
-def index_to_raster(xy: Points) -> Points:
+def index_to_raster[Points: (np.ndarray, Tensor)](xy: Points) -> Points:
     """Convert index coordinates to raster coordinates.
 
     >>> index_to_raster(np.array([0.0, 0.0])).tolist()  # the first pixel
@@ -123,7 +121,7 @@ def scale_corners(xy: np.ndarray, from_size: tuple[int, int], to_size: tuple[int
     return scale_raster(xy, (max(from_size[0] - 1, 1), max(from_size[1] - 1, 1)), (to_size[0] - 1, to_size[1] - 1))
 
 
-def inside_index(xy: Points, height: int, width: int) -> Points:
+def inside_index[Points: (np.ndarray, Tensor)](xy: Points, height: int, width: int) -> Points:
     """Whether index points [..., 2] lie on the pixel grid: 0 <= x <= W - 1 and 0 <= y <= H - 1.
 
     >>> inside_index(np.array([[0.0, 0.0], [640.0, 0.0]]), height=480, width=640).tolist()

@@ -10,11 +10,10 @@ import sys
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from importlib.metadata import EntryPoint, entry_points
-from typing import Any, Literal, NamedTuple, Self, TypeVar
+from typing import Any, Literal, NamedTuple, Self
 
 from everypoint.errors import ConfigError, EverypointError, MissingPackageError, is_stop, nearest
 
-Function = TypeVar("Function", bound=Callable[..., Any])
 NAME = re.compile(r"(?!all$|.*-seed\d+$)[a-z0-9][a-z0-9_+-]{0,47}")  # it becomes a folder and a key of overrides
 
 
@@ -71,7 +70,7 @@ class Tracker:
         """Whether it tracks only forward in time."""
         return self.causal or self.first_frame_only or self.stateful
 
-    def __call__(self, function: Function) -> Function:
+    def __call__[Function: Callable[..., Any]](self, function: Function) -> Function:
         """Attach this description to the function, which stays callable as it is."""
         vars(function)["everypoint_tracker"] = self
         return function
@@ -104,7 +103,7 @@ class Training:
         if isinstance(self.arrays, str) or not all(re.fullmatch(r"[\w-]+", str(name)) for name in self.arrays):
             raise ConfigError(f"arrays must be a list of plain names, not {self.arrays!r}", cure='write ["lidar"]')
 
-    def __call__(self, plugin: Function) -> Function:
+    def __call__[Function: Callable[..., Any]](self, plugin: Function) -> Function:
         """Attach this description to a function or class, which otherwise stays as it is."""
         plugin.everypoint_training = self  # type: ignore[attr-defined]
         return plugin
@@ -159,7 +158,7 @@ def load_plugin(name: str) -> Plugin:
     try:
         signature = inspect.signature(function)
         positional = signature.bind_partial("frames", "queries").arguments
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise TrackerError(f"the tracker {name} ({entry.value}) must be a function of frames and queries") from None
     named = {
         key: parameter

@@ -37,7 +37,6 @@ def results_of(release: str) -> Path:
     folder = Path(tempfile.mkdtemp(prefix="everypoint-release-"))
     atexit.register(shutil.rmtree, folder, ignore_errors=True)
     with tarfile.open(archive) as opened:
-        opened.extraction_filter = getattr(tarfile, "data_filter", None)  # which came with Python 3.11.4
         opened.extractall(folder)
     return folder / f"results-{release}"
 

@@ -67,7 +67,7 @@ def changed_paths(checkout: Path) -> list[str]:
                 return []
             changed = git("diff", "--name-only", "--no-renames", "-z", base.strip(), "--")
             return (changed + git("ls-files", "--others", "--exclude-standard", "-z")).split("\0")[:-1]
-        except (OSError, subprocess.CalledProcessError):
+        except OSError, subprocess.CalledProcessError:
             continue
     return []
 

@@ -10,14 +10,10 @@ from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass
 from multiprocessing import get_context
 from pathlib import Path
-from typing import TypeVar
 
 from everypoint.pipeline.stages import tracks
 from everypoint.trackers import bundled
 from training import records, sources
-
-Given = TypeVar("Given")
-Result = TypeVar("Result")
 
 
 def spread(names: Sequence[str], share: float) -> list[str]:
@@ -87,7 +83,7 @@ class Job:
         """Its share of some videos."""
         return spread(names, self.share)
 
-    def map(self, function: Callable[[Given], Result], values: Iterable[Given]) -> list[Result]:
+    def map[Given, Result](self, function: Callable[[Given], Result], values: Iterable[Given]) -> list[Result]:
         """The results of a function, from one process per core."""
         import torch  # planning the workflow does not need it
 

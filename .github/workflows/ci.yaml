@@ -22,7 +22,7 @@ jobs:
           fetch-depth: 0 # the choice of suites and the comparison of accuracy need the history
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       # Without root, the suites of SLURM and Wine are skipped with a message.
       - run: .ci/run
 
@@ -43,7 +43,7 @@ jobs:
           path: source # so that the installed package is tested, and not the checkout
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.11"
+          python-version: "3.15" # the latest, which suffices without the extra `all`
       - run: python -m pip install ./source pytest
       - name: Test files, locks and processes
         run: |

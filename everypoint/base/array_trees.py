@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import numpy as np
 
-Tree = TypeVar("Tree")  # an array, None, or a named tuple of trees
 
-
-def map_arrays(function: Callable[..., np.ndarray], *trees: Tree) -> Tree:
+def map_arrays[Tree](function: Callable[..., np.ndarray], *trees: Tree) -> Tree:
     """Apply a function to the corresponding arrays of some trees."""
     if (first := cast(Any, trees[0])) is None:
         return trees[0]
@@ -28,34 +26,34 @@ def arrays_in(tree: Any) -> Iterator[np.ndarray]:
             yield from arrays_in(part)
 
 
-def take(tree: Tree, rows: np.ndarray | slice) -> Tree:
+def take[Tree](tree: Tree, rows: np.ndarray | slice) -> Tree:
     """Some rows. As in numpy, a slice gives views."""
     return map_arrays(lambda array: array[rows], tree)
 
 
-def copied(tree: Tree) -> Tree:
+def copied[Tree](tree: Tree) -> Tree:
     """A copy of all arrays."""
     return map_arrays(np.ndarray.copy, tree)
 
 
-def concatenated(*trees: Tree) -> Tree:
+def concatenated[Tree](*trees: Tree) -> Tree:
     """The rows of several trees, one after another."""
     return map_arrays(lambda *arrays: np.concatenate(arrays), *trees)
 
 
-def overwrite(tree: Tree, other: Tree, where: np.ndarray) -> None:
+def overwrite[Tree](tree: Tree, other: Tree, where: np.ndarray) -> None:
     """Replace the rows ``where``, bool [N], by the same rows of another tree."""
     for mine, theirs in zip(arrays_in(tree), arrays_in(other), strict=True):
         mine[where] = theirs[where]
 
 
-def put(tree: Tree, rows: np.ndarray, part: Tree) -> None:
+def put[Tree](tree: Tree, rows: np.ndarray, part: Tree) -> None:
     """Replace some rows by those of a ``part``; the inverse of :func:`take`."""
     for whole, values in zip(arrays_in(tree), arrays_in(part), strict=True):
         whole[rows] = values
 
 
-def by_frame(times: np.ndarray, make: Callable[[int, np.ndarray], Tree]) -> Tree:
+def by_frame[Tree](times: np.ndarray, make: Callable[[int, np.ndarray], Tree]) -> Tree:
     """The rows of points in the frames ``times`` [N]. ``make`` gets each of these frames once, in rising order.
 
     It also gets the numbers of that frame's points, and returns their rows.

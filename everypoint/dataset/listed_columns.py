@@ -28,7 +28,7 @@ def _array(values: list[Any]) -> pa.Array:
     """The values with their own type, or as JSON text if they are objects or have several types."""
     try:
         array = pa.array(values)
-    except (pa.ArrowException, OverflowError, UnicodeError):
+    except pa.ArrowException, OverflowError, UnicodeError:
         return _texts(values)
     return _texts(values) if "struct" in str(array.type) else array
 

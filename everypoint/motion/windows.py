@@ -7,7 +7,7 @@ import os
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, BinaryIO, TypeVar
+from typing import Any, BinaryIO
 
 import numpy as np
 
@@ -21,7 +21,6 @@ from everypoint.motion.model import VideoModel, covers
 from everypoint.trackers.windows.ranges import Windows
 
 LOADED = 2  # windows that stay in memory
-Found = TypeVar("Found", bound=Tracks)
 
 
 class WindowedModel:
@@ -84,7 +83,7 @@ def model_at(model: VideoModel | WindowedModel, frame: int) -> tuple[VideoModel,
     return model.at(frame) if isinstance(model, WindowedModel) else (model, frame)
 
 
-def with_depth(tracks: Found, model: VideoModel | WindowedModel) -> Found:
+def with_depth[Found: Tracks](tracks: Found, model: VideoModel | WindowedModel) -> Found:
     """Tracks in the original frames, with the model's depths along them."""
     sizes = tracks.frame_size, model.frame_size
     queries = queries_to_index(tracks.queries, *sizes)

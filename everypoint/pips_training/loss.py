@@ -5,8 +5,6 @@ All positions are in pixels of the network's input.
 
 from __future__ import annotations
 
-from typing import TypeVar
-
 import numpy as np
 import torch
 from torch import Tensor
@@ -16,10 +14,9 @@ from everypoint.pips_training.clip import Sample
 
 DECAY = 0.8  # weight of an iteration relative to the next one
 EPS = 1e-6
-Array = TypeVar("Array", np.ndarray, Tensor)
 
 
-def masked_mean(values: Array, mask: Array, total: Array | None = None) -> Array:
+def masked_mean[Array: (np.ndarray, Tensor)](values: Array, mask: Array, total: Array | None = None) -> Array:
     """Mean of ``values`` where ``mask`` is 1. ``total`` replaces the number of ones if processes share a batch."""
     return (values * mask).sum() / (EPS + (mask.sum() if total is None else total))
 

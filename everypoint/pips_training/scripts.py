@@ -6,12 +6,10 @@ many users do. On Windows that shell is cmd.exe, which also splits paths at ``&`
 
 from __future__ import annotations
 
-import copyreg
 import functools
 import hashlib
 import inspect
 import os
-import pkgutil
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
@@ -59,15 +57,6 @@ def run_script(snakemake: Any, stage: Callable[..., None]) -> None:
     job.run(own, functools.partial(retried(stage), **arguments))
 
 
-class _PathClass:
-    """Stands for ``Path`` in the pickle of a job's parameters, whose module differs in Python 3.13."""
-
-    __call__ = Path
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        return pkgutil.resolve_name, ("pathlib:Path",)
-
-
 @functools.cache
 def start_from_any_folder() -> None:
     """Let the scripts of this process start wherever Python is, get SLURM's signals, and explain a start that fails."""
@@ -95,7 +84,6 @@ def start_from_any_folder() -> None:
 
     PythonScript._execute_cmd = execute_command  # type: ignore[method-assign,assignment]
     PythonScript.evaluate = evaluate_script  # type: ignore[method-assign,assignment]
-    copyreg.pickle(type(Path()), lambda path: (_PathClass(), (str(path),)))  # type: ignore[arg-type,return-value]
     prepare_process()
 
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import functools
 import logging
+import multiprocessing
 import signal
 from collections.abc import Generator, Sequence
 from typing import NamedTuple, Protocol
@@ -108,7 +109,7 @@ class _Batches(Dataset):
 
 def batches(
     samples: Samples, first: int, last: int, *, rank: int = 0, world: int = 1, workers: int = 0
-) -> Generator[Batch, None, None]:
+) -> Generator[Batch]:
     """Batches ``first`` to ``last - 1`` of a run; of each, the part of process ``rank`` of ``world``.
 
     The workers end after the last batch, after an error, and when the generator is closed.
@@ -118,7 +119,18 @@ def batches(
     numbers = (range(start, start + size) for start in starts)
     logs = [handler.baseFilename for handler in logging.root.handlers if isinstance(handler, logging.FileHandler)]
     start = functools.partial(_start_worker, logs)
-    loader = iter(DataLoader(_Batches(samples), None, sampler=numbers, num_workers=workers, worker_init_fn=start))
+    # Python's fork server would end at SLURM's warning signal, and torch would then take the workers for dead.
+    context = "fork" if workers and multiprocessing.get_start_method() == "forkserver" else None
+    loader = iter(
+        DataLoader(
+            _Batches(samples),
+            batch_size=None,
+            sampler=numbers,
+            num_workers=workers,
+            worker_init_fn=start,
+            multiprocessing_context=context,
+        )
+    )
     try:
         for batch in loader:
             if isinstance(batch, EverypointError):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 from scipy.spatial import cKDTree
@@ -16,10 +16,11 @@ from everypoint.base.artifacts.stored_tracks import Tracks
 EMPTY = 1.25  # spacings from a node to the nearest visible point; below this, no pixel is two spacings from one
 
 logger = logging.getLogger(__name__)
-Found = TypeVar("Found", bound=Tracks)
 
 
-def refilled(found: Found, refill: Refill, track: Callable[[np.ndarray, Sequence[str]], Tracks]) -> Found:
+def refilled[Found: Tracks](
+    found: Found, refill: Refill, track: Callable[[np.ndarray, Sequence[str]], Tracks]
+) -> Found:
     """The tracks of a grid, and those of further points, which ``track`` follows both ways.
 
     The first and the last frame are filled first, then ever more frames halfway between those that are done. New
@@ -50,7 +51,7 @@ def uncovered(nodes: np.ndarray, spacing: float, xy: np.ndarray) -> np.ndarray:
     return cKDTree(xy).query(nodes)[0] > EMPTY * spacing
 
 
-def _joined(one: Found, other: Tracks) -> Found:
+def _joined[Found: Tracks](one: Found, other: Tracks) -> Found:
     axes = {"xy": 1, "visible": 1, "confidence": 1, "error": 1, "queries": 0, "query_ids": 0}
     both: dict[str, Any] = {key: np.concatenate([vars(one)[key], vars(other)[key]], k) for key, k in axes.items()}
     return replace(one, **both)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
@@ -18,8 +18,6 @@ if TYPE_CHECKING:
     from everypoint.correspondences.features.key_frames import KeyFrames
     from everypoint.correspondences.flow.live import LiveFlows
     from everypoint.data.video.originals import Originals
-
-Value = TypeVar("Value")
 
 
 @dataclass(frozen=True)
@@ -64,7 +62,7 @@ class TrackInputs:
         )
 
 
-def needed(value: Value | None, name: str) -> Value:
+def needed[Value](value: Value | None, name: str) -> Value:
     """``value``, or an :class:`ArtifactError` that names what is missing."""
     if value is None:
         raise ArtifactError(f"an input of this preset is missing, {name}", cure="run the workflow again")

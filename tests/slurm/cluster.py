@@ -400,7 +400,7 @@ def _lives(pid: int | None) -> bool:
 def _pid(file: Path) -> int | None:
     try:
         return int(file.read_text())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
 
 

@@ -48,7 +48,7 @@ def locked() -> dict[str, tuple[str, int]]:
     for entry in entries:
         if match := re.match(r"([A-Za-z0-9._-]+(?:\[[a-z,]+\])?)==(\S+)", entry):
             hashes = len(re.findall(r"--hash=sha256:[0-9a-f]{64}\b", entry))
-            found.setdefault(normal(match[1]), (match[2], hashes))  # of several, that for the oldest Python
+            found.setdefault(normal(match[1]), (match[2], hashes))
     return found
 
 
@@ -136,7 +136,7 @@ def make(folder: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
     """Run the Makefile in a copy of the few files that it looks at."""
     if shutil.which("make") is None:
         pytest.skip("make is not installed")
-    for name in ("Makefile", "pyproject.toml", "requirements.lock", "requirements-cuda12.lock"):
+    for name in ("Makefile", ".python-version", "pyproject.toml", "requirements.lock", "requirements-cuda12.lock"):
         shutil.copy(ROOT / name, folder)
     return subprocess.run(["make", *arguments], cwd=folder, capture_output=True, text=True, check=False)
 
@@ -178,16 +178,15 @@ def test_quick_and_slow_tests_are_selected_from_the_same_folders(tmp_path):
     assert [command[2] for command in commands] == ["not slow", "slow", ""]
 
 
-def test_old_python_is_one_sentence_and_nothing_is_made(tmp_path):
-    """A stand-in that says it is Python 3.10 to every question."""
-    old = tmp_path / "old-python"
-    pretend = "import sys; sys.version_info, sys.version = (3, 10), '3.10.13 (main)'; exec(sys.argv[2])"
-    old.write_text(f"#!{sys.executable}\n{pretend}\n")
-    old.chmod(0o755)
-    done = make(tmp_path, "venv", f"PYTHON={old}")
+@pytest.mark.parametrize("version", ["3.11.7", "3.15.1", None])
+def test_another_python_or_none_is_explained_and_nothing_is_made(tmp_path, version):
+    other = tmp_path / "other-python"
+    if version:
+        other.write_text(f"#!/bin/sh\necho Python {version}\n")
+        other.chmod(0o755)
+    done = make(tmp_path, "venv", f"PYTHON={other}")
     assert done.returncode != 0
-    assert "everypoint needs Python 3.11 or newer" in done.stderr
-    assert "3.10.13" in done.stderr
+    assert f"make needs Python 3.14, and {other} is missing or another version. Install it" in done.stderr
     assert not (tmp_path / ".venv").exists()
 
 

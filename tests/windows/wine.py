@@ -10,6 +10,7 @@ Wine comes from apt, Python from conda-forge through micromamba. All else is in 
 from __future__ import annotations
 
 import contextlib
+import importlib
 import os
 import platform
 import re
@@ -31,6 +32,8 @@ PYTHON = [*WINE, str(HOME / "python.exe")]
 LINKER = "x86_64-w64-mingw32-ld"
 PACKAGES = ("wine", "wine64", "binutils-mingw-w64-x86-64")
 EXTRA = ("pytest", "h5py", "openexr", "pandas", "sleap-io", "tables")  # for the tests, and for exports
+# Snakemake needs this package, which has no wheel for Python 3.14. Without a compiler, Wine uses its Python code.
+UNBUILT = "immutables"
 LIMIT = 600  # s for any command
 # Wine 8 lacks this library, from which pydantic's core takes random numbers. Ours forwards to the older function.
 RANDOM = "LIBRARY bcryptprimitives.dll\nEXPORTS\nProcessPrng = advapi32.SystemFunction036\n"
@@ -87,7 +90,7 @@ def _install_python() -> None:
     if not (HOME / "python.exe").exists():
         FOLDER.mkdir(parents=True, exist_ok=True)
         shutil.rmtree(plain, ignore_errors=True)
-        _run("micromamba", "create", "-y", "-q", "-p", plain, "-c", "conda-forge", "--platform=win-64", "python=3.11")
+        _run("micromamba", "create", "-y", "-q", "-p", plain, "-c", "conda-forge", "--platform=win-64", "python=3.14")
         (plain / "random.def").write_text(RANDOM)
         _run(LINKER, "--shared", "--entry=0", "-o", plain / "bcryptprimitives.dll", plain / "random.def")
         plain.rename(HOME)
@@ -96,7 +99,7 @@ def _install_python() -> None:
 def _pip(*arguments: object) -> None:
     target = [
         "--python-platform=x86_64-pc-windows-msvc",
-        "--python-version=3.11",
+        "--python-version=3.14",
         "--target",
         HOME / "Lib/site-packages",
     ]
@@ -106,7 +109,10 @@ def _pip(*arguments: object) -> None:
 def _install_packages() -> None:
     pins = re.findall(r"^([a-z0-9].*==.*?)(?: \\)?$", (ROOT / "requirements.lock").read_text(), re.MULTILINE)
     (FOLDER / "pins.txt").write_text("\n".join(pins))
-    _pip("-c", FOLDER / "pins.txt", "-r", "pyproject.toml", *EXTRA)
+    (FOLDER / "excluded.txt").write_text(UNBUILT)
+    _pip("-c", FOLDER / "pins.txt", "--excludes", FOLDER / "excluded.txt", "-r", "pyproject.toml", *EXTRA)
+    source = Path(importlib.import_module(UNBUILT).__file__).parent
+    shutil.copytree(source, HOME / "Lib/site-packages" / UNBUILT, dirs_exist_ok=True)
 
 
 def install_checkout() -> None:

@@ -78,6 +78,7 @@ def prepare() -> None:
     cv2, numpy = sys.modules["cv2"], sys.modules["numpy"]
     cv2.cvtColor(numpy.zeros((1, 1, 3), numpy.uint8), cv2.COLOR_RGB2Lab)  # builds its tables, for the cut detector
     importlib.import_module("numba.core.registry").cpu_target.target_context.refresh()  # as before its first loop
+    sys.modules["everypoint.base.host.system"].allow_forks()  # OpenCV has started threads for its tables
     os.fsync = os.fstat  # as in tests/conftest.py
     gc.freeze()  # else a child's garbage collector touches, and so copies, all memory
     gc.set_threshold(20_000)

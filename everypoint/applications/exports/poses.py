@@ -8,6 +8,7 @@ from __future__ import annotations
 import io
 import itertools
 import os
+import warnings
 from typing import Any
 
 import numpy as np
@@ -84,7 +85,8 @@ def pandas() -> Any:
 
 def save_hdf(path: str | os.PathLike[str], table: Any) -> None:
     """Write a table of pandas so that pandas 2, which DeepLabCut has, reads it."""
-    with atomic.atomic_path(path) as temporary:
+    with atomic.atomic_path(path) as temporary, warnings.catch_warnings():
+        warnings.filterwarnings("ignore", "serializing objects with pickle")  # which this format does with its labels
         table.to_hdf(temporary, key="df_with_missing", mode="w")
 
 

@@ -31,8 +31,7 @@ def undistorted(xy: np.ndarray, lens: Lens | None) -> np.ndarray:
     if lens is None or not xy.size:
         return xy
     shown = (geometry.raster_to_index(xy.reshape(-1, 1, 2)) - lens.centre) / lens.focal
-    undistort = getattr(cv2, "undistortPointsIter", cv2.undistortPoints)  # one function since OpenCV 5
-    rays = undistort(shown, np.eye(3), _coefficients(lens), R=np.eye(3), P=np.eye(3), criteria=STEPS)
+    rays = cv2.undistortPoints(shown, np.eye(3), _coefficients(lens), R=np.eye(3), P=np.eye(3), criteria=STEPS)
     found = geometry.index_to_raster(rays * lens.focal + lens.centre).reshape(xy.shape)
     found[geometry.length(distorted(found, lens) - xy) > EXACT_PX] = np.nan
     return found

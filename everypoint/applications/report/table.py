@@ -66,7 +66,7 @@ def tracks_meta(result: PresetReport) -> dict[str, Any]:
     """What a file of tracks records of its seed, options and frames; empty if it is missing or damaged."""
     try:
         meta = json.loads(str(atomic.load_npz(result.tracks, ["meta"])["meta"])) if result.tracks else {}
-    except (ArtifactError, KeyError):
+    except ArtifactError, KeyError:
         return {}
     return {key: meta[key] for key in ("seed", "options", "source_hash", "start", "stride") if key in meta}
 

@@ -6,7 +6,7 @@ import os
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import cv2
 import numpy as np
@@ -21,8 +21,6 @@ from everypoint.base.artifacts.users_files import writing
 from everypoint.errors import InputError
 
 CELL_PX = 4  # of the labels for motion models
-
-Found = TypeVar("Found", bound=Tracks)
 
 
 @dataclass(frozen=True, repr=False)
@@ -50,7 +48,7 @@ class Objects(ObjectMasks):
         numbers = sorted(map(self._number, [names] if isinstance(names, (str, int)) else names))
         return replace(self, names={k: self.names[k] for k in numbers}, packed={k: self.packed[k] for k in numbers})
 
-    def label(self, tracks: Found) -> Found:
+    def label[Found: Tracks](self, tracks: Found) -> Found:
         """The same tracks with ``objects``: the name of the object on which each query lies, or an empty one."""
         t, numbers = tracks.queries[:, 0].astype(int), np.zeros(len(tracks.queries), int)
         cells = tracks.queries[:, :0:-1] * np.divide(self.meta.size, self.meta.original_size)
@@ -59,7 +57,7 @@ class Objects(ObjectMasks):
             numbers[t == frame] = self.labels(frame)[y[t == frame], x[t == frame]]
         return replace(tracks, objects=np.array([self.names.get(number, "") for number in numbers], np.str_))
 
-    def hold(self, tracks: Found) -> Found:
+    def hold[Found: Tracks](self, tracks: Found) -> Found:
         """Label tracks as :meth:`label` does, and move occluded points that stray back to their object."""
         tracks, scale = self.label(tracks), np.tile(np.divide(self.meta.original_size, self.meta.size)[::-1], 2)
         xy = tracks.xy.copy()

@@ -7,7 +7,7 @@ are occluded.
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 
@@ -16,7 +16,6 @@ from everypoint.errors import InputError
 
 MAX_POSITIONS = 100_000_000  # of one clip: 1.7 GB
 MAX_SHOWN_POSITIONS = 10_000_000
-AnyTracks = TypeVar("AnyTracks", bound=Tracks)
 
 
 def clip_frames(tracks: Tracks) -> int:
@@ -35,13 +34,13 @@ def inside_clip(tracks: Tracks) -> np.ndarray:
     return frame_numbers(tracks) < clip_frames(tracks)
 
 
-def padded(tracks: AnyTracks, is_known: np.ndarray) -> AnyTracks:
+def padded[AnyTracks: Tracks](tracks: AnyTracks, is_known: np.ndarray) -> AnyTracks:
     """The same tracks, occluded and without confidence wherever they are not known."""
     error = np.where(is_known, tracks.error, np.float32(np.nan))
     return replace(tracks, visible=tracks.visible & is_known, confidence=tracks.confidence * is_known, error=error)
 
 
-def unrolled(tracks: AnyTracks) -> AnyTracks:
+def unrolled[AnyTracks: Tracks](tracks: AnyTracks) -> AnyTracks:
     """Ordinary tracks [T, N], which stand still and are occluded outside their horizon."""
     if "horizon" not in tracks.meta:
         return tracks
@@ -55,7 +54,7 @@ def unrolled(tracks: AnyTracks) -> AnyTracks:
     return padded(replace(tracks, **fields, meta=meta), nearest[0] == steps)
 
 
-def for_display(tracks: AnyTracks) -> AnyTracks:
+def for_display[AnyTracks: Tracks](tracks: AnyTracks) -> AnyTracks:
     """The same for pictures: only the points of query frames whose horizons do not overlap."""
     if "horizon" not in tracks.meta:
         return tracks

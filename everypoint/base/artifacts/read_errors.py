@@ -8,7 +8,7 @@ import logging
 import os
 import time
 from collections.abc import Callable, Iterator
-from typing import Any, ParamSpec, TypeVar
+from typing import Any
 
 from everypoint.errors import ArtifactError, EverypointError, ResourceError, shown
 
@@ -21,8 +21,6 @@ TRANSIENT = frozenset(getattr(errno, name) for name in _NAMES if hasattr(errno, 
 TRANSIENT_ON_WINDOWS = frozenset({59, 64, 121, 1117})  # errors of the network, a timeout, an error of the device
 OF_CONTENT = frozenset({None, errno.EINVAL, errno.ENOENT})  # a damaged header makes readers seek before the start
 
-Arguments = ParamSpec("Arguments")
-Value = TypeVar("Value")
 
 logger = logging.getLogger(__name__)
 
@@ -62,7 +60,7 @@ def is_damage(error: BaseException) -> bool:
     )
 
 
-def retried(function: Callable[Arguments, Value]) -> Callable[Arguments, Value]:
+def retried[**Arguments, Value](function: Callable[Arguments, Value]) -> Callable[Arguments, Value]:
     """Call a function again after a transient error. If that lasts, raise :class:`FileSystemError`."""
 
     @functools.wraps(function)
@@ -83,7 +81,7 @@ def retried(function: Callable[Arguments, Value]) -> Callable[Arguments, Value]:
     return call
 
 
-def unless_damaged(read: Callable[..., Value], *arguments: Any) -> Value | None:
+def unless_damaged[Value](read: Callable[..., Value], *arguments: Any) -> Value | None:
     """What ``read`` returns; None if its file is damaged or missing. Errors of the system are retried, then raised."""
     try:
         return retried(read)(*arguments)

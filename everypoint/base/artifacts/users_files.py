@@ -14,14 +14,13 @@ import os
 import shutil
 from collections.abc import Iterator, Mapping
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import sha256_of
 from everypoint.errors import ArtifactError, InputError, shown, some
 
 Key = tuple[str, int, str]  # of a row: the name of its point or object, its frame, and its kind
-Row = TypeVar("Row")
 
 logger = logging.getLogger(__name__)
 
@@ -44,7 +43,7 @@ def writing(path: str | os.PathLike[str], *, overwrite: bool = False) -> Iterato
 
 
 @contextlib.contextmanager
-def merging(
+def merging[Row](
     table: Path, rows: Mapping[Key, Row], source: Path, new: Mapping[Key, Row], *, overwrite: bool = False
 ) -> Iterator[dict[Key, Row]]:
     """Merge the ``new`` rows of the file ``source`` into the ``rows`` of a table. The block writes the result.

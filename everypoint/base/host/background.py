@@ -4,14 +4,11 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Callable, Hashable
-from typing import Generic, TypeVar
 
 from everypoint.base.host.threads import TaskGroup, thread_count
 
-Result = TypeVar("Result")
 
-
-class ReadAhead(Generic[Result]):
+class ReadAhead[Result]:
     """At most one job in the background. Its loops show no progress, and end at their next item if it is cancelled."""
 
     def __init__(self) -> None:

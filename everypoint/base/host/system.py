@@ -263,7 +263,7 @@ class _ProcessGroup:
     def _send(self, number: int) -> bool:
         try:
             os.killpg(self.process.pid, number)
-        except (ProcessLookupError, PermissionError):  # the second on macOS, where only dead processes are left
+        except ProcessLookupError, PermissionError:  # the second on macOS, where only dead processes are left
             return False
         return True
 

@@ -17,14 +17,10 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sized
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from queue import SimpleQueue
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from everypoint.base.host import progress
 from everypoint.base.host.system import processors
-
-Item = TypeVar("Item")
-Result = TypeVar("Result")
-Other = TypeVar("Other")
 
 _limit = contextvars.ContextVar("threads", default=0)
 _inboxes = contextvars.ContextVar[tuple[SimpleQueue[Any], ...]]("inboxes of the enclosing calls", default=())
@@ -48,7 +44,7 @@ def thread_limit(threads: int) -> Iterator[None]:
         _limit.reset(token)
 
 
-def in_threads(
+def in_threads[Item, Result](
     work: Callable[[Item], Result], items: Iterable[Item], threads: int | None = None, *, ahead: int | None = None
 ) -> Iterator[Result]:
     """Yield ``work(item)`` for each item in order. After an error or Ctrl-C, no further item is started.
@@ -82,12 +78,12 @@ def in_threads(
             yield call.next_result()
 
 
-def for_each(work: Callable[[Item], object], items: Iterable[Item], threads: int | None = None) -> None:
+def for_each[Item](work: Callable[[Item], object], items: Iterable[Item], threads: int | None = None) -> None:
     """:func:`in_threads` for work that writes its own results."""
     deque(in_threads(work, items, threads), maxlen=0)
 
 
-def together(own: Callable[[], Result], other: Callable[[], Other]) -> tuple[Result, Other]:
+def together[Result, Other](own: Callable[[], Result], other: Callable[[], Other]) -> tuple[Result, Other]:
     """Call two independent functions at once. The first stays on the caller's thread, with its progress and modes.
 
     >>> together(lambda: 1, lambda: "two")
@@ -102,7 +98,7 @@ def together(own: Callable[[], Result], other: Callable[[], Other]) -> tuple[Res
         return own(), group.next_result()
 
 
-def per_thread(create: Callable[[], Result]) -> Callable[[], Result]:
+def per_thread[Result](create: Callable[[], Result]) -> Callable[[], Result]:
     """A function that gives each thread an object of its own, such as a workspace. All are freed with the function."""
     of_thread = functools.cache(lambda _: create())
     return lambda: of_thread(threading.get_ident())
@@ -156,7 +152,7 @@ class _Task:
                     raise
 
 
-class TaskGroup(Generic[Item, Result]):
+class TaskGroup[Item, Result]:
     """Items that the pool computes for one caller, with two or more ``threads``. The caller must close it.
 
     While the caller waits, it runs the tasks in its inbox: its own, and those of the calls within them. So a full pool

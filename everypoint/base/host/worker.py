@@ -88,12 +88,12 @@ class Worker:
             self._pipes.send("reply", on_note(answer[1]))
         return answer[1]
 
-    def iterate(self, method: str, *arguments: Any) -> Generator[Any, None, None]:
+    def iterate(self, method: str, *arguments: Any) -> Generator[Any]:
         """Like :meth:`call`, for a generator. The child runs ahead, and closing this waits until it has stopped."""
         self._pipes.send("call", [method, arguments])
         return self._items()
 
-    def _items(self) -> Generator[Any, None, None]:
+    def _items(self) -> Generator[Any]:
         try:
             while (answer := self._answer())[0] == "item":
                 yield answer[1]
@@ -151,7 +151,7 @@ class _Pipes:
         """The next message; None if the other process has ended, or the pipe was closed."""
         try:
             return list(json.loads(self.input.readline(), object_hook=self._read_buffer))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return None
 
     def _read_buffer(self, value: dict[str, Any]) -> Any:
@@ -213,7 +213,7 @@ class _Child(logging.Handler):
             except CancelledError:
                 self._pipes.send("cancelled", None)
 
-    def _send_items(self, items: Generator[Any, None, None]) -> None:
+    def _send_items(self, items: Generator[Any]) -> None:
         with contextlib.closing(items):
             for item in items:
                 self._pipes.send("item", item)

@@ -9,7 +9,6 @@ Source: Teed and Deng, RAFT: Recurrent All-Pairs Field Transforms for Optical Fl
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import TypeVar
 
 import numpy as np
 import torch
@@ -23,7 +22,6 @@ from everypoint.base.numerics.reproducible import replace_linear, replace_pointw
 from everypoint.base.numerics.transfers import upload
 
 Norm = Callable[[int], nn.Module]
-Network = TypeVar("Network", bound=nn.Module)
 STRIDE = 8  # pixels per cell
 LAYERS = {False: (64, 64, 96, 128), True: (32, 32, 64, 96)}  # small -> channels of the stem and of the three stages
 FEATURES = {False: 256, True: 128}  # small -> channels of the matching features
@@ -161,7 +159,7 @@ def shapes_of(network: nn.Module) -> dict[str, tuple[int, ...]]:
     return {key: tuple(tensor.shape) for key, tensor in network.state_dict().items()}
 
 
-def loaded(network: Network, state: Mapping[str, Tensor], path: object, name: str) -> Network:
+def loaded[Network: nn.Module](network: Network, state: Mapping[str, Tensor], path: object, name: str) -> Network:
     """A network with the weights of a file, for inference; raises :class:`AssetError` unless they fit exactly."""
     check_fit(state, shapes_of(network), str(path), name)
     network.load_state_dict(state, assign=True)

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Hashable, Iterator
-from typing import Any, TypeVar
-
-Network = TypeVar("Network")
+from typing import Any
 
 _caches: list[dict[Hashable, Any]] = []
 
@@ -21,7 +19,7 @@ def keeping_networks() -> Iterator[None]:
         _caches.pop()
 
 
-def reused(key: Hashable, load: Callable[[], Network]) -> Network:
+def reused[Network](key: Hashable, load: Callable[[], Network]) -> Network:
     """The network that ``load`` returns. ``key`` names all that it depends on, such as its weights and its device."""
     cache = _caches[-1] if _caches else {}
     if key not in cache:

@@ -6,7 +6,6 @@ Only the caller's thread queues work on the device, since torch keeps its modes 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import TypeVar
 
 import numpy as np
 import torch
@@ -17,17 +16,13 @@ from everypoint.base.numerics.reproducible import side_by_side
 
 PREPARED_AHEAD = 4  # inputs that wait for the device
 
-Item = TypeVar("Item")
-Input = TypeVar("Input")
-Result = TypeVar("Result")
 
-
-def beside_device(work: Callable[[Item], Result], items: Iterable[Item], ahead: int) -> Iterator[Result]:
+def beside_device[Item, Result](work: Callable[[Item], Result], items: Iterable[Item], ahead: int) -> Iterator[Result]:
     """:func:`in_threads` on as many threads as torch has, and at least two: the caller mostly waits for the device."""
     return in_threads(work, items, max(2, torch.get_num_threads()), ahead=ahead)
 
 
-def through_device(
+def through_device[Item, Input](
     prepare: Callable[[Item], Input],
     compute: Callable[[Input], Tensor],
     items: Sequence[Item],
@@ -60,7 +55,7 @@ def to_host(tensor: Tensor) -> Callable[[], np.ndarray]:
     return wait
 
 
-def one_ahead(items: Iterable[Item]) -> Iterator[Item]:
+def one_ahead[Item](items: Iterable[Item]) -> Iterator[Item]:
     """Yield each item only after the next one was requested, so that the device computes while results are stored."""
     waiting: list[Item] = []
     for item in items:

@@ -8,7 +8,7 @@ import platform
 import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextvars import ContextVar
-from typing import Any, TypeVar
+from typing import Any
 
 import torch
 import torch.nn.functional as F
@@ -19,9 +19,6 @@ from everypoint.base.host.threads import in_threads, torch_on_one_thread
 
 AT_ONCE = 4  # items that are computed side by side, each of which needs memory
 _OPEN_PRECISIONS: list[str] = []  # of the blocks of products_in that have not ended, in any thread
-
-Item = TypeVar("Item")
-Result = TypeVar("Result")
 
 
 class Pointwise(nn.Module):
@@ -200,12 +197,16 @@ def one_thread(x: Tensor) -> contextlib.AbstractContextManager[None]:
     return torch_on_one_thread() if x.device.type == "cpu" else contextlib.nullcontext()
 
 
-def infer_each(work: Callable[[Item], Result], items: Iterable[Item], device: torch.device | str) -> Iterator[Result]:
+def infer_each[Item, Result](
+    work: Callable[[Item], Result], items: Iterable[Item], device: torch.device | str
+) -> Iterator[Result]:
     """Yield ``work(item)`` for every item in order, without gradients. On a CPU, each gets one thread of the pool."""
     return in_threads(torch.inference_mode()(work), items, None if torch.device(device).type == "cpu" else 1)
 
 
-def side_by_side(work: Callable[[Item], Result], items: Sequence[Item], device: torch.device | str) -> Iterator[Result]:
+def side_by_side[Item, Result](
+    work: Callable[[Item], Result], items: Sequence[Item], device: torch.device | str
+) -> Iterator[Result]:
     """:func:`infer_each` for items that need much memory, of which at most ``AT_ONCE`` are computed at once.
 
     On a CPU the threads of torch share out the items instead of working on one after another. For RAFT's networks and

@@ -122,7 +122,7 @@ class _Package:
 def _parse(source: bytes) -> list[ast.stmt]:
     try:
         tree = ast.parse(source)
-    except (SyntaxError, ValueError):  # the job that imports this module reports it
+    except SyntaxError, ValueError:  # the job that imports this module reports it
         return [ast.Expr(ast.Constant(source))]
     for node in ast.walk(tree):
         if isinstance(node, (ast.Module, *DEFINITIONS)) and ast.get_docstring(node) is not None:

@@ -3,15 +3,13 @@
 import difflib
 import re
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, TypeVar, get_origin
+from typing import Any, get_origin
 
 from pydantic import BaseModel, ValidationError
 
 from everypoint.config.base import Method, method_named, methods_of, type_arguments
 from everypoint.config.reading.yaml_file import short
 from everypoint.errors import ConfigError, nearest
-
-Model = TypeVar("Model", bound=BaseModel)
 
 TOP_LEVEL = "/"  # the path of the whole configuration, seen from one of its parts
 MIN_TYPO_SIMILARITY = 0.8  # of an unknown key to a known one of its section, see difflib
@@ -34,7 +32,9 @@ def deep_merge(base: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str,
     return merged
 
 
-def checked(model: type[Model], value: Any, source: str, outside: Mapping[str, type[BaseModel]] | None = None) -> Model:
+def checked[Model: BaseModel](
+    model: type[Model], value: Any, source: str, outside: Mapping[str, type[BaseModel]] | None = None
+) -> Model:
     """``value`` as ``model``; raises :class:`ConfigError` with one sentence over at most three mistakes.
 
     ``outside`` has the other parts of the configuration by their path. A misplaced key may belong to one of them.

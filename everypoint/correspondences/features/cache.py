@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Sequence
-from typing import Generic, TypeVar
 
 from cachetools import LRUCache
 
-Value = TypeVar("Value")
 
-
-class FeatureCache(Generic[Value]):
+class FeatureCache[Value]:
     """The ``capacity`` values that were used last. Missing ones are computed in one batch."""
 
     def __init__(self, capacity: int) -> None:

@@ -26,7 +26,7 @@ class FrameArray(np.lib.mixins.NDArrayOperatorsMixin, ABC):
     def get(self, t: int) -> np.ndarray:
         """Frame t, uint8 [H, W, 3], for 0 <= t < T."""
 
-    def read(self, numbers: Sequence[int]) -> Generator[np.ndarray, None, None]:
+    def read(self, numbers: Sequence[int]) -> Generator[np.ndarray]:
         """The frames of rising numbers, one at a time. The next one may reuse the array."""
         yield from map(self.get, numbers)
 

@@ -8,7 +8,7 @@ import os
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from pydantic import TypeAdapter
 
@@ -18,12 +18,11 @@ from everypoint.errors import EverypointError
 
 logger = logging.getLogger(__name__)
 
-T = TypeVar("T")
 AT_ONCE = 8  # files read in parallel, which suits network file systems
 
 
 @retried
-def recall(cache: Path, kind: type[T]) -> T | None:
+def recall[T](cache: Path, kind: type[T]) -> T | None:
     """The remembered value, or None if the file is missing or does not contain a value of type ``kind``."""
     try:
         return TypeAdapter(kind).validate_json(cache.read_bytes(), strict=True)
@@ -52,7 +51,7 @@ def stamp_of(path: Path) -> list[int]:
     return [status.st_size, status.st_mtime_ns, status.st_ctime_ns]
 
 
-def cached_per_file(size: int) -> Callable[[Callable[..., T]], Callable[..., T]]:
+def cached_per_file[T](size: int) -> Callable[[Callable[..., T]], Callable[..., T]]:
     """Like ``functools.lru_cache`` for a function whose first argument is a file: a changed file is read again."""
 
     def decorate(read: Callable[..., T]) -> Callable[..., T]:
@@ -67,7 +66,7 @@ def cached_per_file(size: int) -> Callable[[Callable[..., T]], Callable[..., T]]
     return decorate
 
 
-def of_files(paths: Iterable[Path], read: Callable[[Path], T], kind: Any, cache: Path | None) -> dict[Path, T]:
+def of_files[T](paths: Iterable[Path], read: Callable[[Path], T], kind: Any, cache: Path | None) -> dict[Path, T]:
     """The sizes that ``read`` finds in files, of the type ``kind``. Each is remembered until its file changes."""
     known = (cache and recall(cache, dict[str, tuple[list[int], kind]])) or {}
     stamps = {path: stamp_of(path) for path in paths}

@@ -118,7 +118,7 @@ class LazyFrames(FrameArray):
         with self._lock:
             return self._get(t, backwards=t + 1 in self._cache and t - 1 not in self._cache)
 
-    def read(self, numbers: Sequence[int]) -> Generator[np.ndarray, None, None]:
+    def read(self, numbers: Sequence[int]) -> Generator[np.ndarray]:
         """Yield the frames of rising numbers from a separate decoder, bypassing the cache."""
         decoder: _Decoder | None = None
         with contextlib.ExitStack() as running:

@@ -18,7 +18,7 @@ from everypoint.data.video.sources.discover import Entry
 
 # Rising numbers among the frames in use -> these frames, uint8 [H, W, 3] RGB. The next one may reuse the array.
 # Their hues may be off, alike in all frames.
-Originals = Callable[[Sequence[int]], Generator[np.ndarray, None, None]]
+Originals = Callable[[Sequence[int]], Generator[np.ndarray]]
 
 logger = logging.getLogger(__name__)
 

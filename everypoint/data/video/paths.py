@@ -73,7 +73,7 @@ def stays_inside(path: Path, root: Path) -> bool:
     """Whether ``path`` is inside ``root`` even if it is a symbolic link. A link to itself is nowhere."""
     try:
         return not path.is_symlink() or path.resolve().is_relative_to(root.resolve())
-    except (OSError, RuntimeError):
+    except OSError, RuntimeError:
         return False
 
 

@@ -81,7 +81,7 @@ def _of_images(folder: Path) -> Size | None:
     try:
         files = image_files(folder)
         size = image_size(bytes_of(files[0], -1 if files[0].suffix.lower() == ".webp" else HEADER))
-    except (EverypointError, OSError, IndexError):
+    except EverypointError, OSError, IndexError:
         return None
     return Size(len(files), *size) if size else None
 
@@ -95,7 +95,7 @@ def _probed(path: Path, selection: Selection = UNSELECTED) -> Size | None:
             pages = tiff.pages_of(path, selection)
             return Size(len(pages), *pages[0].size) if pages else None
         stream = header_of(path)
-    except (EverypointError, OSError):
+    except EverypointError, OSError:
         return None
     frames = stream.expected_frames
     return Size(frames, *stream.size) if frames else None

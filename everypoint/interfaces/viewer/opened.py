@@ -7,7 +7,7 @@ import threading
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import cv2
 import numpy as np
@@ -43,10 +43,8 @@ if TYPE_CHECKING:
 PAGE_LOADS = 1.0  # s in which distant frames are not decoded, because the browser needs the processor
 GRID = 32  # points along the longer side of the frame, of which a mask keeps some
 
-Part = TypeVar("Part")
 
-
-class _Once(Generic[Part]):
+class _Once[Part]:
     """A cached property that is made once, even if several threads ask for it."""
 
     def __init__(self, make: Callable[[Any], Part]) -> None:

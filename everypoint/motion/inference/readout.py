@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Callable
-from typing import ParamSpec, TypeVar
 
 import numpy as np
 import torch
@@ -21,8 +20,6 @@ LAYERS_ALIVE = 8  # hidden layers and what they are made from that exist at the 
 SIDE, RAY_SIDE = 256, 96  # longer side of a picture; rays cost far more than a look-up
 SAMPLED = 3  # frames that set the range of the pictures
 DEPTH_QUANTILES = (0.0, 0.25, 0.75, 1.0)  # of the depths around a query, which it tries besides its own
-Given = ParamSpec("Given")
-Value = TypeVar("Value")
 
 
 def points_at_once(model: VideoModel, device: torch.device) -> int:
@@ -30,7 +27,7 @@ def points_at_once(model: VideoModel, device: torch.device) -> int:
     return max(1, MEMORY.get(device.type, MEMORY["cpu"]) // (LAYERS_ALIVE * model.point_bytes))
 
 
-def retried(function: Callable[Given, Value]) -> Callable[Given, Value]:
+def retried[**Given, Value](function: Callable[Given, Value]) -> Callable[Given, Value]:
     """Repeat a read-out that ran out of GPU memory, with half of the budget. That holds for later ones too."""
 
     @functools.wraps(function)

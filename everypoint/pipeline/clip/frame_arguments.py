@@ -65,7 +65,7 @@ def _channels_last(image: Any, number: int) -> np.ndarray:
     """An image as [H, W, 3]; raises :class:`InputError` unless it has one or three channels of bytes or floats."""
     try:
         frame = to_numpy(image)
-    except (TypeError, ValueError):  # such as the pair that OpenCV's read() returns
+    except TypeError, ValueError:  # such as the pair that OpenCV's read() returns
         frame = np.array(None)
     if frame.dtype.kind not in "buif":
         raise _refused(f"frame {number} is {'None' if image is None else f'a {type(image).__name__}'}, not an image")

@@ -94,7 +94,7 @@ def has_changed(entry: Entry, meta: VideoMeta) -> bool:
             return hashes_conflict(meta.source_hash, video_hash(entry, options))
         with contextlib.closing(Reader(entry, options, megabytes=0)) as frames:
             return hashes_conflict(meta.source_hash, frames.meta.source_hash)
-    except (InputError, OSError):
+    except InputError, OSError:
         return True
 
 

@@ -120,7 +120,7 @@ def _nvidia_smi(*arguments: str) -> str:
     try:
         command = [system.program("nvidia-smi"), *arguments]
         return subprocess.run(command, capture_output=True, text=True, timeout=60, check=False).stdout
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return ""
 
 

@@ -186,6 +186,6 @@ class Videos:
             return Size(max(2, whole.frames), whole.height, whole.width)
         try:
             first, end = atomic.read_json(self.listing_of(video) or "")["shots"][shot - 1]
-        except (ArtifactError, OSError, KeyError, IndexError):  # not there yet, or damaged: then its own job reports it
+        except ArtifactError, OSError, KeyError, IndexError:  # not there yet, or damaged: then its own job reports it
             return whole
         return Size(max(2, end - first), whole.height, whole.width)

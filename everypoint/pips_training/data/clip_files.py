@@ -48,7 +48,7 @@ def is_whole(folder: Path, shape: tuple[int, int]) -> bool:
         arrays = atomic.load_npz(folder / TRACKS)
         meta = json.loads(str(arrays["meta"]))
         return arrays["track_g"].shape == (*shape, 4) and meta["sha256"] == sha256_of(folder / VIDEO)
-    except (ArtifactError, OSError, KeyError, TypeError, ValueError):
+    except ArtifactError, OSError, KeyError, TypeError, ValueError:
         return False
 
 

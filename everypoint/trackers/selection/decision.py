@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import numpy as np
 import torch
@@ -17,8 +17,6 @@ from everypoint.trackers.selection.network import Calibration, Ratings
 SWITCH_COST = 0.4  # of the expected share of the thresholds, per logarithm of the units by which a change jumps
 BLEND_UNITS = 3.0  # from the chosen candidate, at which another one has half of its weight in their mean
 ABSENT = -1e3  # the merit and the log-weight of a candidate in the frames for which its source proposes nothing
-
-Values = TypeVar("Values", np.ndarray, Tensor)
 
 
 class RatedCandidates(NamedTuple):
@@ -120,6 +118,6 @@ def blended(xy: Tensor, log_weight: Tensor, chosen: Tensor) -> Tensor:
     return of_chosen(xy, chosen) + (share[..., None] * offsets).sum(0)
 
 
-def of_chosen(values: Values, chosen: Values) -> Values:
+def of_chosen[Values: (np.ndarray, Tensor)](values: Values, chosen: Values) -> Values:
     """The values [T, N, ...] of the ``chosen`` [T, N] among candidates [K, T, N, ...]."""
     return values[chosen, np.arange(len(chosen))[:, None], np.arange(chosen.shape[1])]

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
-from typing import TypeVar
 
 import numpy as np
 from matplotlib.axes import Axes
@@ -33,7 +32,6 @@ MAX_VECTOR_POINTS = 100  # more trails are drawn as an image, which keeps the fi
 SIZES, DENSE_SIZES = (5.0, 0.5, 0.2), (0.9, 0.25, 0.0)  # in points: area of a disc, width of a trail, and of a rim
 PICTURE_DPI = 300
 TRUTH = "Ground truth"
-Content = TypeVar("Content")
 
 
 def annotated_trails(video: VideoReport, style: Style) -> Figure:
@@ -124,7 +122,9 @@ def _draw_tracks(axes: Axes, tracks: Tracks, t: int, shift: np.ndarray, colours:
         axes.scatter(x[~seen], y[~seen], area, "none", edgecolors=colours[~seen], linewidths=0.3, zorder=3)
 
 
-def _first_seeds(video: VideoReport, style: Style, file: str, load: Callable[[Path], Content]) -> dict[str, Content]:
+def _first_seeds[Content](
+    video: VideoReport, style: Style, file: str, load: Callable[[Path], Content]
+) -> dict[str, Content]:
     """For each method, the content of a ``file`` of its first run that has one. Raises :class:`NoData` if none has."""
     found = {}
     for method, runs in style.experiment.runs.items():

@@ -60,7 +60,7 @@ def _is_npy_of_objects(path: Path) -> bool:
     try:
         with open(path, "rb") as file:
             return np.lib.format.read_magic(file) == (1, 0) and np.lib.format.read_array_header_1_0(file)[2].hasobject
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
 
 

@@ -110,7 +110,7 @@ def fit_warnings_in(path: Path) -> list[str]:
     """The :func:`fit_warnings` of a ``train.jsonl``; none if that is missing or damaged."""
     try:
         return fit_warnings(load_rows(path))
-    except (OSError, ArtifactError):
+    except OSError, ArtifactError:
         return []
 
 

@@ -203,7 +203,7 @@ class SeekableJoined(Seekable):
                     SeekableVideo(chapter.stream, own, end - first, size, chapter.frame_index, rough=rough)
                 )
 
-    def frames(self, first: int) -> Generator[np.ndarray, None, None]:
+    def frames(self, first: int) -> Generator[np.ndarray]:
         for offset, source in self._from(first):
             yield from source.frames(max(0, first - offset))
 

@@ -40,7 +40,7 @@ def parsed(xml: bytes) -> ET.Element | None:
     """The root of OME-XML; None if it is malformed or declares entities."""
     try:
         return None if b"<!DOCTYPE" in xml else ET.fromstring(xml.strip())
-    except (ET.ParseError, ValueError, LookupError):
+    except ET.ParseError, ValueError, LookupError:
         return None
 
 
@@ -58,7 +58,7 @@ def layout_of(root: ET.Element, name: str, uuid: str, count: int, samples: int) 
         images = [
             (pixels, list(_places(pixels, own, count, samples))) for pixels in root.iterfind("{*}Image/{*}Pixels")
         ]
-    except (ValueError, KeyError, ZeroDivisionError):
+    except ValueError, KeyError, ZeroDivisionError:
         return None
     images = [(pixels, places) for pixels, places in images if any(not place.file for place in places)]
     if not images:

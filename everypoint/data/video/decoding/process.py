@@ -104,7 +104,7 @@ class WorkerCalls:
         self._seconds, self._is_reusable = seconds, memory == MEMORY_BYTES
         self._running = threading.Semaphore()  # whoever acquires it, by ending or by stopping, decides on the worker
 
-    def __iter__(self) -> Generator[dict[str, Any], None, None]:
+    def __iter__(self) -> Generator[dict[str, Any]]:
         worker, is_intact = self.worker, False
         try:
             worker.deadline = monotonic() + self._seconds

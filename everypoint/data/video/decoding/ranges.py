@@ -44,7 +44,7 @@ def size_of(entry: Entry) -> Size | None:
         if is_stills(entry) or entry.further:
             return source_sizes([entry])[entry.name]
         stream = cached_stream(entry.path, entry.key)
-    except (InputError, OSError):
+    except InputError, OSError:
         return None
     return Size(stream.expected_frames, *stream.size) if stream.expected_frames else None
 

@@ -63,7 +63,7 @@ class Seekable(ABC):
     _stopped = False
 
     @abstractmethod
-    def frames(self, first: int) -> Generator[np.ndarray, None, None]:
+    def frames(self, first: int) -> Generator[np.ndarray]:
         """The frames in use from number ``first`` on, uint8 [H, W, 3] at working size."""
 
     def key(self, t: int) -> int:
@@ -81,7 +81,7 @@ class SeekableStills(Seekable):
     def __init__(self, stills: Stills, size: tuple[int, int]) -> None:
         self._stills, self._size = stills, size
 
-    def frames(self, first: int) -> Generator[np.ndarray, None, None]:
+    def frames(self, first: int) -> Generator[np.ndarray]:
         for index in range(first, len(self._stills)):
             if self._stopped:
                 return
@@ -113,7 +113,7 @@ class SeekableVideo(Seekable):
         self._run: FrameStream | None = None
         self._last: np.ndarray | None = None
 
-    def frames(self, first: int) -> Generator[np.ndarray, None, None]:
+    def frames(self, first: int) -> Generator[np.ndarray]:
         at = first
         while at < self._count and not self._stopped:
             run = self._open(at)

@@ -22,7 +22,7 @@ from everypoint.data.video.decoding.stack_axes import UNSELECTED, Selection
 from everypoint.data.video.paths import TIFF_SUFFIXES, UNREADABLE, bytes_of, shown
 from everypoint.errors import InputError
 
-MAX_PAGES = 200_000  # a damaged file may have a ring of them
+MAX_PAGES = 200_000
 MAX_XML_BYTES = 1 << 28
 _PREMULTIPLIED, _STRAIGHT = 1, 2  # kinds of alpha
 _UNITS = {2: "in", 3: "cm"}  # of the resolution
@@ -167,12 +167,9 @@ def is_stack(path: Path) -> bool:
 
 def _full_pages(pages: Any) -> Iterator[Page]:
     """The pages that are no previews, and have the size of the first of them."""
-    size, seen = None, set()
+    size = None
     with contextlib.suppress(*_DAMAGED):  # the end of the file is missing
         for number, page in enumerate(itertools.islice(pages, MAX_PAGES)):
-            if page.offset in seen:
-                return
-            seen.add(page.offset)
             own = page.imagelength, page.imagewidth
             if not page.is_reduced and (size := size or own) == own and _is_complete(page):
                 yield Page(number, own)
@@ -187,8 +184,8 @@ def _all_pages(path: Path) -> list[Page]:
     with _pages_in(path) as pages:
         size = pages.first.imagelength, pages.first.imagewidth
         with contextlib.suppress(IndexError):
-            pages[MAX_PAGES]  # unlike len, this ends in a ring of pages
-            raise InputError(f"{shown(path.name)} is refused", f"it is damaged, or has more than {MAX_PAGES} pages")
+            pages[MAX_PAGES]  # unlike len, this reads no further
+            raise InputError(f"{shown(path.name)} is refused", f"it has more than {MAX_PAGES} pages")
         with contextlib.suppress(*_DAMAGED):
             if pages.parent.is_uniform and pages[-1].shape == pages.first.shape and _is_complete(pages[-1]):
                 return [Page(number, size) for number in range(len(pages))]  # parsing all takes 0.1 ms per page

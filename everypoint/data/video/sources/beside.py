@@ -153,7 +153,7 @@ def _is_left_alone(path: Path) -> bool:
     except MissingPackageError as error:
         log.warning("labels are not read: %s", error)
         return True
-    except (OSError, KeyError):  # its reader explains what is wrong
+    except OSError, KeyError:  # its reader explains what is wrong
         return False
 
 

@@ -115,5 +115,5 @@ def _model() -> str:
         with warnings.catch_warnings():
             warnings.simplefilter("ignore")  # a page about compute capabilities
             return "{} (sm_{}{})".format(torch.cuda.get_device_name(), *torch.cuda.get_device_capability())
-    except (RuntimeError, torch.cuda.DeferredCudaCallError):
+    except RuntimeError, torch.cuda.DeferredCudaCallError:
         return "an unknown GPU"

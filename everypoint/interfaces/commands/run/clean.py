@@ -78,7 +78,7 @@ def _is_results(folder: Path) -> bool:
 def _is_running(results: Path) -> bool:
     try:
         check_free(results)
-    except (ResourceError, OSError):  # the lock of a colleague's folder may not be opened
+    except ResourceError, OSError:  # the lock of a colleague's folder may not be opened
         return True
     return False
 

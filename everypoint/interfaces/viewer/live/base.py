@@ -19,7 +19,7 @@ STALL_SECONDS = 1.5  # without a frame, after which the page reports it
 
 logger = logging.getLogger(__name__)
 
-Images = Generator[tuple[np.ndarray, float | None], None, None]  # each with the sender's time stamp, if it has one
+Images = Generator[tuple[np.ndarray, float | None]]  # each with the sender's time stamp, if it has one
 
 
 class LoginError(InputError):
@@ -49,7 +49,7 @@ class Source(ABC):
         return ""
 
     @abstractmethod
-    def frames(self) -> Generator[Frame, None, None]:
+    def frames(self) -> Generator[Frame]:
         """Yield frames until the source ends. Raises :class:`InputError` if it fails."""
 
     def stop(self) -> None:  # noqa: B027 (most sources have none)
@@ -80,7 +80,7 @@ class LiveSource(Source):
             return f"The camera has been disconnected for {silence:.0f} s. Reconnecting; the points are kept."
         return f"No frame has arrived for {silence:.0f} s." if self._last and silence > STALL_SECONDS else ""
 
-    def frames(self) -> Generator[Frame, None, None]:
+    def frames(self) -> Generator[Frame]:
         """Yield the frames of one connection after another. A source that has never worked is not tried again."""
         while True:
             try:
@@ -96,7 +96,7 @@ class LiveSource(Source):
                 self._is_lost = True
                 time.sleep(RETRY_SECONDS)
 
-    def _numbered(self, images: Images) -> Generator[Frame, None, None]:
+    def _numbered(self, images: Images) -> Generator[Frame]:
         last_stamp = None
         for image, stamp in images:
             now, frame = time.perf_counter(), Frame(0, 0.0, image)

@@ -32,7 +32,7 @@ class Playback(Source):
         self.warnings, self._loop, self.playing = video.warnings, loop, threading.Event()
         self.meta = {key: value for key, value in video.for_tracks.items() if key not in ("source_hash", "times")}
 
-    def frames(self) -> Generator[Frame, None, None]:
+    def frames(self) -> Generator[Frame]:
         """Yield each frame when it is due, from the first one on. A time-lapse plays at the rate of other images."""
         speed = (self.video.playback_fps or self.fps) / self.fps
         reader, self._unread = self._unread or Reader(self.entry, self._options, CACHE_MB, self.video), None

@@ -74,7 +74,7 @@ class Improver:
         try:
             with self._reporting(cancellable=is_anchored(group[0])):
                 pieces = self._groups[group].extend(look, within)
-        except (EverypointError, CancelledError):
+        except EverypointError, CancelledError:
             del self._groups[group]  # its state is unknown
             raise
         return [([group[n] for n in columns], int(first), tracks, rank) for columns, first, tracks, rank in pieces]

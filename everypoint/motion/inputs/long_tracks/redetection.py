@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 import numpy as np
 
 from everypoint.base.track_arrays import TrackArrays, TracksWithError
 
-Found = TypeVar("Found", TrackArrays, TracksWithError)
 
-
-class Search(Protocol[Found]):
+class Search[Found: (TrackArrays, TracksWithError)](Protocol):
     """A search in K gaps of the tracks ``found`` [T, N]. It finds the gaps when it is created."""
 
     found: Found
@@ -21,11 +19,13 @@ class Search(Protocol[Found]):
     def propose(self) -> np.ndarray:
         """One place [K, 3] (t, x, y index) per gap at which its point may be; NaN if there is none."""
 
-    def verify(self, gaps: np.ndarray, again: Found) -> tuple[Found, np.ndarray]:
+    def verify[Found: (TrackArrays, TracksWithError)](self, gaps: np.ndarray, again: Found) -> tuple[Found, np.ndarray]:
         """The tracks ``again`` [T, k] from the places of some gaps [k], rated, and where they replace the old ones."""
 
 
-def redetect(search: Search[Found], follow: Callable[[np.ndarray], Found]) -> Found:
+def redetect[Found: (TrackArrays, TracksWithError)](
+    search: Search[Found], follow: Callable[[np.ndarray], Found]
+) -> Found:
     """The tracks of a search, spliced with those that ``follow`` gives from the places that it proposes."""
     places = search.propose()
     if not len(gaps := np.flatnonzero(np.isfinite(places).all(1))):

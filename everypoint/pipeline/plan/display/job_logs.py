@@ -28,7 +28,7 @@ def recorded_cause(log: str | os.PathLike[str]) -> str:
     """Why the job with this log has failed; empty without a record."""
     try:
         return str(atomic.read_json(record_path(log))["sentence"])
-    except (EverypointError, OSError, KeyError):
+    except EverypointError, OSError, KeyError:
         return ""
 
 

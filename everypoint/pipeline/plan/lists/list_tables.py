@@ -85,7 +85,7 @@ def _json_records(sheet: Sheet) -> Iterator[Record]:
         if line.strip():
             try:
                 cells = json.loads(line)
-            except (ValueError, RecursionError):
+            except ValueError, RecursionError:
                 cells = None
             where = f"line {number} of {sheet.name}"
             yield Record(where, cells) if isinstance(cells, dict) else Record(where, {}, "it is not a JSON object")

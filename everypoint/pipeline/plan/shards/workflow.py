@@ -215,7 +215,7 @@ class ShardRun(ShardNeeds):
         for log in (*logs, self.results / "logs" / "report.log"):
             try:
                 sentences.setdefault(atomic.read_json(record_path(log))["sentence"], log)
-            except (ArtifactError, KeyError):
+            except ArtifactError, KeyError:
                 continue
         lines = [f"a job failed: {sentence} (log: {log})" for sentence, log in sentences.items()]
         return [

@@ -321,7 +321,7 @@ def test_damaged_npz_is_refused_or_read_right(tmp_path, compressed):
         path.write_bytes(content)
         try:
             read = atomic.load_npz(path)
-        except (ArtifactError, ResourceError):
+        except ArtifactError, ResourceError:
             refused += 1
             continue
         for name in set(read) & set(arrays):  # a flip in a member's name or a date harms no value
@@ -345,7 +345,7 @@ def test_damaged_npy_is_refused(tmp_path):
             path.write_bytes(good[:k] + bytes([good[k] ^ 0x40]) + good[k + 1 :])
             try:
                 np.asarray(atomic.load_npy(path, mmap=mmap))
-            except (ArtifactError, ResourceError):
+            except ArtifactError, ResourceError:
                 continue
 
 

@@ -74,7 +74,7 @@ class InThisProcess:
         try:
             self._improver = self._improver or improving.Improver(self._notify, **self._settings)
             return as_sent(getattr(self._improver, method)(*as_sent(arguments)))
-        except (EverypointError, CancelledError):
+        except EverypointError, CancelledError:
             raise
         except Exception:
             logging.getLogger(__name__).exception("the exact tracker has crashed")

@@ -171,7 +171,7 @@ def _attribute(file: Any, name: str, *keys: str) -> Any:
         value = json.loads(_child(file, "data").attrs[name])
         for key in keys:
             value = value[key]
-    except (AttributeError, KeyError, TypeError, ValueError):
+    except AttributeError, KeyError, TypeError, ValueError:
         return None
     return value
 

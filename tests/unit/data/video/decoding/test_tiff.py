@@ -11,7 +11,7 @@ from PIL import Image
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.decoding.decode import read_frames
 from everypoint.data.video.decoding.images import to_rgb8
-from everypoint.data.video.decoding.tiff import is_stack, pages_of
+from everypoint.data.video.decoding.tiff import is_stack, notes_of, pages_of
 from everypoint.data.video.reader import Reader
 from everypoint.data.video.sizes import Size, source_sizes
 from everypoint.data.video.sources.discover import Entry, discover
@@ -143,8 +143,8 @@ def test_damaged_stacks_end_with_a_sentence(tmp_path):
     entries = int.from_bytes(data[second : second + 2], "little")
     ring[second + 2 + 12 * entries : second + 6 + 12 * entries] = second.to_bytes(4, "little")
     path.write_bytes(ring)
-    with pytest.raises(InputError, match="it is damaged"):
-        pages_of(path)
+    assert len(pages_of(path)) == 2
+    assert any("incomplete" in note for note in notes_of(path))
 
 
 def test_a_stack_can_have_a_file_of_points(tmp_path):
