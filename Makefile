@@ -28,8 +28,8 @@ WATCHDOG := -o faulthandler_timeout=600 -o faulthandler_exit_on_timeout=true --m
 TYPED = $(filter-out $(shell cat .ci/untyped.txt),$(shell find everypoint -name '*.py'))
 ITSELF := --no-deps --no-build-isolation --editable .
 IMAGE ?= everypoint.sif
-# The base of the image comes from debootstrap, which needs root. Without a mirror, it is Python's Docker image.
-DEBOOTSTRAP = $(shell test "$$(id -u)" = 0 && command -v debootstrap)
+# The base of the image comes from debootstrap, which needs root and must know the release. Without a mirror, it is Python's Docker image.
+DEBOOTSTRAP = $(shell test "$$(id -u)" = 0 && test -e /usr/share/debootstrap/scripts/forky && command -v debootstrap)
 DEBIAN_MIRROR ?= $(if $(DEBOOTSTRAP),$(shell sed -n 's/^DEF_MIRROR="\(.*\)"/\1/p' $(DEBOOTSTRAP)))
 
 # THREADS tests at once, each on one thread: their arrays are tiny, and two threads on one of them wait for each other.
@@ -69,11 +69,12 @@ test-windows: $(STAMP) ## Run a short suite with Windows' Python under Wine (nee
 	@$(BIN)/python -m tests.windows.wine install
 	@$(BIN)/python -m pytest tests/windows
 
-test-versions: $(STAMP) ## Run a short suite on the lowest and the newest versions that pyproject.toml allows (15 GB).
+test-versions: $(STAMP) ## Run a short suite on the lowest and the newest versions that pyproject.toml allows, and on Python 3.15 (24 GB).
 	@$(BIN)/python -m tests.versions
 
 test-hosts: $(STAMP) ## Open exports and plug-ins in Blender, napari, DeepLabCut and others (needs xvfb-run and OpenGL).
-	@for name in napari others; do $(BIN)/uv venv -q --allow-existing --python $(BIN)/python .venv-hosts/$$name; done
+	@$(BIN)/uv venv -q --clear --python $(BIN)/python .venv-hosts/napari
+	@$(BIN)/uv venv -q --clear --python 3.13 .venv-hosts/others
 	@$(BIN)/uv pip install -q --no-config --python .venv-hosts/napari -c requirements.lock -r tests/hosts/napari.txt -e '.[all,napari]'
 	@$(BIN)/uv pip install -q --no-config --python .venv-hosts/others -r tests/hosts/others.txt
 	@xvfb-run -a .venv-hosts/napari/bin/python -m pytest tests/hosts

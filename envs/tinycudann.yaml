@@ -6,9 +6,9 @@ channels:
 dependencies:
   - python=3.14
   - cuda-version=12.9
-  - pytorch-gpu=2.10
-  - tiny-cuda-nn=1.7.0.dev0
-  - torchvision=0.25
+  - pytorch-gpu=2.15
+  - tiny-cuda-nn=2.0
+  - torchvision
   - pip
   - pip:
       - av==19.2.0

@@ -1,8 +1,8 @@
 """Run a short suite on the lowest and on the newest versions that pyproject.toml allows.
 
-    python -m tests.versions [lowest] [newest]
+    python -m tests.versions [lowest] [newest] [latest-python]
 
-Each gets an environment of about 7 GB in ``.venv-versions``, or in the folder that ``EVERYPOINT_VERSIONS`` names. Its
+Each gets an environment of about 8 GB in ``.venv-versions``, or in the folder that ``EVERYPOINT_VERSIONS`` names. Its
 tracks are compared with those of the Python that runs this command, which has the locked versions.
 """
 
@@ -10,14 +10,14 @@ import os
 import subprocess
 import sys
 from pathlib import Path
+from typing import NamedTuple
 
 from uv import find_uv_bin
 
 from tests.shared import ROOT
 
 FOLDER = Path(os.environ.get("EVERYPOINT_VERSIONS") or ROOT / ".venv-versions").absolute()
-RESOLUTIONS = {"lowest": "lowest-direct", "newest": "highest"}
-FOR_TESTS = ("pytest", "httpx", "httpx2", "matplotlib", "playwright")  # starlette's test client takes one httpx
+FOR_TESTS = ("pytest", "playwright")
 SUITE = (  # every declared package is used by one of them
     "tests/versions",
     "tests/unit/data/assets/test_places.py",
@@ -36,15 +36,33 @@ SUITE = (  # every declared package is used by one of them
     "tests/unit/interfaces/viewer/test_server.py",
     "tests/workflow/test_upgrade.py",
 )
+WITHOUT_EXTRAS = ("tests/versions", "tests/unit/base/host", "tests/workflow/test_upgrade.py")
+
+
+class Environment(NamedTuple):
+    """What is installed, and which tests run on it."""
+
+    resolution: str  # of uv
+    python: str = sys.executable
+    extras: str = "[all]"
+    suite: tuple[str, ...] = SUITE
+
+
+ENVIRONMENTS = {
+    "lowest": Environment("lowest-direct"),
+    "newest": Environment("highest"),
+    "latest-python": Environment("highest", python="3.15", extras="", suite=WITHOUT_EXTRAS),
+}
 
 
 def install(name: str) -> Path:
-    """The Python of an environment with this checkout and its extra ``all``."""
+    """The Python of an environment with this checkout."""
+    wanted = ENVIRONMENTS[name]
     place, uv = FOLDER / name, [find_uv_bin(), "--quiet", "--no-config"]
     python = place / ("Scripts/python.exe" if os.name == "nt" else "bin/python")
-    subprocess.run([*uv, "venv", "--allow-existing", "--python", sys.executable, place], check=True)
+    subprocess.run([*uv, "venv", "--clear", "--python", wanted.python, place], check=True)
     add = [*uv, "pip", "install", "--python", python]
-    subprocess.run([*add, "--upgrade", "--resolution", RESOLUTIONS[name], "--editable", f"{ROOT}[all]"], check=True)
+    subprocess.run([*add, "--resolution", wanted.resolution, "--editable", f"{ROOT}{wanted.extras}"], check=True)
     subprocess.run([*add, *FOR_TESTS], check=True)
     return python
 
@@ -54,9 +72,9 @@ def main(names: list[str]) -> int:
     subprocess.run([sys.executable, "-m", "tests.versions.tracks", reference], cwd=ROOT, check=True)
     failed = []
     for name in names:
-        sys.stderr.write(f"The {name} versions:\n")
+        sys.stderr.write(f"The environment {name}:\n")
         environment = os.environ | {"EVERYPOINT_RESOLUTION": name, "EVERYPOINT_LOCKED_TRACKS": str(reference)}
-        command = [install(name), "-m", "pytest", "-q", "-m", "not slow", *SUITE]
+        command = [install(name), "-m", "pytest", "-q", "-m", "not slow", *ENVIRONMENTS[name].suite]
         if subprocess.run(command, cwd=ROOT, env=environment, check=False).returncode:
             failed.append(name)
     sys.stderr.write(f"Failed: {', '.join(failed)}.\n" if failed else "All passed.\n")
@@ -64,6 +82,6 @@ def main(names: list[str]) -> int:
 
 
 if __name__ == "__main__":
-    if not set(sys.argv[1:]) <= set(RESOLUTIONS):
+    if not set(sys.argv[1:]) <= set(ENVIRONMENTS):
         sys.exit(__doc__)
-    sys.exit(main(sys.argv[1:] or list(RESOLUTIONS)))
+    sys.exit(main(sys.argv[1:] or list(ENVIRONMENTS)))

@@ -17,7 +17,7 @@ RESOLUTION = os.environ.get("EVERYPOINT_RESOLUTION")
 pytestmark = pytest.mark.skipif(RESOLUTION is None, reason="run make test-versions")
 
 
-@pytest.mark.skipif(RESOLUTION != "lowest" or sys.version_info >= (3, 12), reason="only the lowest Python gets them")
+@pytest.mark.skipif(RESOLUTION != "lowest", reason="this environment has newer versions")
 def test_the_lowest_declared_versions_fit_together():
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     for wanted in map(Requirement, [*project["dependencies"], *project["optional-dependencies"]["all"]]):
@@ -27,10 +27,7 @@ def test_the_lowest_declared_versions_fit_together():
 
 @pytest.mark.parametrize("method", METHODS)
 def test_tracks_are_as_good_as_with_the_locked_versions(method):
-    """Single points may differ by much: OpenCV 4 rounds the positions that it samples to 1/32 px, and 5 does not.
-
-    Where two candidates for a point are equally good, that decides.
-    """
+    """Single points may differ by much: where two candidates are equally good, the last bits decide."""
     locked = np.load(os.environ["EVERYPOINT_LOCKED_TRACKS"])
     xy, visible = follow(locked["frames"], method), locked["visible"]
     apart = np.linalg.norm(xy - locked[method], axis=-1)[visible]

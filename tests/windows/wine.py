@@ -93,6 +93,7 @@ def _install_python() -> None:
         _run("micromamba", "create", "-y", "-q", "-p", plain, "-c", "conda-forge", "--platform=win-64", "python=3.14")
         (plain / "random.def").write_text(RANDOM)
         _run(LINKER, "--shared", "--entry=0", "-o", plain / "bcryptprimitives.dll", plain / "random.def")
+        (plain / "DLLs/_wmi.pyd").unlink()  # it crashes Wine 8, and the module platform works without it
         plain.rename(HOME)
 
 

@@ -17,7 +17,7 @@ BETTER = 1.5  # times that of the whole mask, at least
 def instances(sam: Sam2, image: np.ndarray, mask: np.ndarray) -> list[np.ndarray]:
     """Split a mask at its narrow necks if SAM takes the pieces for separate objects; otherwise return it whole."""
     depth = cv2.distanceTransform((mask > 0).view(np.uint8), cv2.DIST_L2, 5)
-    cores = cv2.connectedComponents((depth > NECK * depth.max()).view(np.uint8))[1]
+    cores: np.ndarray = cv2.connectedComponents((depth > NECK * depth.max()).view(np.uint8))[1]
     areas = np.bincount(cores[cores > 0])
     if len(large := np.flatnonzero(areas >= SMALLEST * areas.sum())) < 2:
         return [mask]

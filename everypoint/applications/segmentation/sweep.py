@@ -95,6 +95,7 @@ def _reconciled(answers: list[Answer], view: View, carried: np.ndarray, trust: n
     mask, offered = masks[best], np.max([*masks, np.where(trust > FOLLOWED, carried, -CERTAIN)], 0)
     kernel = disc(0.03 * area**0.5)
     missing = cv2.morphologyEx(((offered > 0) & (mask <= 0)).view(np.uint8), cv2.MORPH_OPEN, kernel)
+    parts: np.ndarray
     count, parts = cv2.connectedComponents(missing)
     sizes, known = (np.bincount(parts[of], minlength=count) for of in (parts > 0, (parts > 0) & (weight > KNOWN)))
     kept = (sizes > PART * area) & (2 * known > sizes)

@@ -105,6 +105,7 @@ def without_crumbs(before: np.ndarray, after: np.ndarray) -> np.ndarray:
     removed = (before > 0) & ~left
     if not removed.any():
         return after
+    islands: np.ndarray
     count, islands, stats, _ = cv2.connectedComponentsWithStats(left.view(np.uint8))
     near = cv2.dilate(removed.view(np.uint8), disc(2 * speck)) > 0
     thick = depth_of(left) > max(speck, CRUMB * depth_of(removed).max())

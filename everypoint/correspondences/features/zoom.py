@@ -52,7 +52,7 @@ class Grid(NamedTuple):
     def numbers(self, cells: np.ndarray) -> np.ndarray:
         """In which cell each index point [..., 2] of the grid lies, counted row by row."""
         x, y = np.moveaxis(np.rint(cells).astype(int), -1, 0)
-        return np.ravel_multi_index((y, x), self.shape, mode="clip")
+        return np.asarray(np.ravel_multi_index((y, x), self.shape, mode="clip"))
 
     def resample(self, frame: np.ndarray, patch: int) -> np.ndarray:
         """The frame uint8 [H, W, 3] with each cell as a square of ``patch`` pixels."""

@@ -192,6 +192,7 @@ def _amount_of_speed(flow: np.ndarray, cells: int) -> float:
 def _misses_a_thing(change: np.ndarray, residual: np.ndarray) -> bool:
     """Whether the flow explains less than half of some connected component of change, as of a small and fast thing."""
     changed = cv2.dilate((change > NOISE_LEVELS).astype(np.uint8), np.ones((5, 5), np.uint8))
+    components: np.ndarray
     count, components = cv2.connectedComponents(changed)
     clear = change > CLEAR_LEVELS
     cells = np.bincount(components[clear], minlength=count)

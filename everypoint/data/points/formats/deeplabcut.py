@@ -30,7 +30,8 @@ from everypoint.errors import ConfigError, InputError, some
 NETWORKS = ("dlc", "deepcut")  # how the names of scorers that are no people start
 SETTINGS = ("skeleton", "video_sets", "cropping", "x1", "x2", "y1", "y2")  # what we read of a project's config.yaml
 ALONE = "single"  # the individual that has the unique body parts
-VISIBLE = {0: Status.UNLABELLED, 1: Status.OCCLUDED, 2: Status.VISIBLE}  # Lightning Pose's third column, as in COCO
+# Lightning Pose's third column, as in COCO.
+VISIBLE: dict[float, Status] = {0: Status.UNLABELLED, 1: Status.OCCLUDED, 2: Status.VISIBLE}
 _LEVEL = re.compile(r"\b(?:scorer|bodyparts|coords)\b", re.IGNORECASE)
 
 log = logging.getLogger(__name__)

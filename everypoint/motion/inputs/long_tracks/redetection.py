@@ -19,7 +19,7 @@ class Search[Found: (TrackArrays, TracksWithError)](Protocol):
     def propose(self) -> np.ndarray:
         """One place [K, 3] (t, x, y index) per gap at which its point may be; NaN if there is none."""
 
-    def verify[Found: (TrackArrays, TracksWithError)](self, gaps: np.ndarray, again: Found) -> tuple[Found, np.ndarray]:
+    def verify(self, gaps: np.ndarray, again: Found) -> tuple[Found, np.ndarray]:
         """The tracks ``again`` [T, k] from the places of some gaps [k], rated, and where they replace the old ones."""
 
 
