@@ -123,7 +123,7 @@ def _rated_by_peaks(
     visible = (found.visible & ~is_absent) | (is_off_paths & (odds > VISIBLE_ODDS))
     rival = np.where(distances[..., 2:] > 2 * PEAK_PX, peak_odds, -np.inf).max(-1)
     margin = (odds - np.logaddexp(rival, 0)).clip(ODDS_RANGE[0])  # over the best other peak, and over "absent"
-    predictors = 1, _agreement(distances[..., :2]).sum(-1), margin, np.log1p(away.min(-1))
+    predictors: tuple[np.ndarray | int, ...] = 1, _agreement(distances[..., :2]).sum(-1), margin, np.log1p(away.min(-1))
     right_odds = sum(weight * value for weight, value in zip(RIGHT_ODDS, predictors, strict=True))
     return found._replace(visible=visible, confidence=visible / (1 + np.exp(-right_odds)))
 

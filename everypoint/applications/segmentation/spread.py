@@ -50,9 +50,8 @@ class Change:
         shift = np.column_stack([np.eye(2), centre - self._centre])
         moved = cv2.warpAffine(self._part, shift, difference.shape[::-1], flags=cv2.INTER_NEAREST)
         near = cv2.dilate(self._part | moved, np.ones_like(disc(REACH * self._scale))) > 0
-        labels: np.ndarray
         count, labels, stats, _ = cv2.connectedComponentsWithStats(difference)
-        is_chosen = np.bincount(labels[near & (labels > 0)], minlength=count) > 0
+        is_chosen = np.bincount(labels[near & (labels > 0)].astype(int), minlength=count) > 0
         if not self._adds:
             is_chosen &= stats[:, cv2.CC_STAT_AREA] <= GROWTH * self._largest
         return is_chosen[labels.astype(int)].view(np.uint8)

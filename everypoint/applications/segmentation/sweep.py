@@ -95,10 +95,10 @@ def _reconciled(answers: list[Answer], view: View, carried: np.ndarray, trust: n
     mask, offered = masks[best], np.max([*masks, np.where(trust > FOLLOWED, carried, -CERTAIN)], 0)
     kernel = disc(0.03 * area**0.5)
     missing = cv2.morphologyEx(((offered > 0) & (mask <= 0)).view(np.uint8), cv2.MORPH_OPEN, kernel)
-    parts: np.ndarray
-    count, parts = cv2.connectedComponents(missing)
+    count, labels = cv2.connectedComponents(missing)
+    parts = labels.astype(int)
     sizes, known = (np.bincount(parts[of], minlength=count) for of in (parts > 0, (parts > 0) & (weight > KNOWN)))
     kept = (sizes > PART * area) & (2 * known > sizes)
     if kept.any():
-        mask = np.where(cv2.dilate(kept[parts.astype(int)].view(np.uint8), kernel, iterations=2), offered, mask)
+        mask = np.where(cv2.dilate(kept[parts].view(np.uint8), kernel, iterations=2), offered, mask)
     return answers[best], mask

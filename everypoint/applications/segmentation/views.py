@@ -105,12 +105,11 @@ def without_crumbs(before: np.ndarray, after: np.ndarray) -> np.ndarray:
     removed = (before > 0) & ~left
     if not removed.any():
         return after
-    islands: np.ndarray
     count, islands, stats, _ = cv2.connectedComponentsWithStats(left.view(np.uint8))
     near = cv2.dilate(removed.view(np.uint8), disc(2 * speck)) > 0
     thick = depth_of(left) > max(speck, CRUMB * depth_of(removed).max())
     crumbs = stats[:, cv2.CC_STAT_AREA] <= max(np.pi * speck**2, CRUMB * area_of(removed))
-    crumbs &= np.bincount(islands[near & left], minlength=count) > 0
+    crumbs &= np.bincount(islands[near & left].astype(int), minlength=count) > 0
     crumbs[islands[thick]] = False
     return np.where(crumbs[islands.astype(int)], np.float32(-CERTAIN), after)
 

@@ -116,12 +116,10 @@ def _replace(new: Path, final: Path) -> None:
 
 
 def _os_error(error: OSError | RuntimeError) -> OSError | None:
-    """The failed write behind an error. torch.save raises a RuntimeError for it, with or without the cause."""
+    """The failed write behind an error. torch.save wraps it in a RuntimeError, if it was given an open file."""
     cause: BaseException | None = error
     while cause is not None and not isinstance(cause, OSError):
         cause = cause.__cause__ or cause.__context__
-    if cause is None and "inline_container" in str(error):  # torch's own file writer
-        return OSError("torch could not write all bytes")
     return cause
 
 

@@ -192,9 +192,8 @@ def _amount_of_speed(flow: np.ndarray, cells: int) -> float:
 def _misses_a_thing(change: np.ndarray, residual: np.ndarray) -> bool:
     """Whether the flow explains less than half of some connected component of change, as of a small and fast thing."""
     changed = cv2.dilate((change > NOISE_LEVELS).astype(np.uint8), np.ones((5, 5), np.uint8))
-    components: np.ndarray
     count, components = cv2.connectedComponents(changed)
     clear = change > CLEAR_LEVELS
-    cells = np.bincount(components[clear], minlength=count)
-    missed = np.bincount(components[clear & (residual > CLEAR_LEVELS)], minlength=count)
+    cells = np.bincount(components[clear].astype(int), minlength=count)
+    missed = np.bincount(components[clear & (residual > CLEAR_LEVELS)].astype(int), minlength=count)
     return bool(((missed >= THING_CELLS) & (2 * missed > cells)).any())

@@ -20,11 +20,6 @@ LIMIT = 100_000
 NOISE = np.random.default_rng(0).integers(0, 256, 1_000_000, dtype=np.uint8)  # nothing that compresses
 
 
-def save_torch_by_path(path: Path) -> None:
-    with atomic.atomic_path(path) as temporary:
-        torch.save({"a": torch.from_numpy(NOISE), "b": torch.zeros(10)}, temporary)
-
-
 def save_torch_by_file(path: Path) -> None:
     atomic.write_with(path, lambda file: torch.save({"a": torch.from_numpy(NOISE), "b": torch.zeros(10)}, file))
 
@@ -49,7 +44,6 @@ WRITERS = {
     "npy-growing": save_growing,
     "npz": lambda path: atomic.save_npz(path, a=NOISE, b=NOISE),
     "npz-compressed": lambda path: atomic.save_npz(path, compressed=True, a=NOISE),
-    "torch-path": save_torch_by_path,
     "torch-file": save_torch_by_file,
 }
 
