@@ -12,6 +12,7 @@ import numpy as np
 import torch
 
 from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.torch_files import load_torch
 from everypoint.base.numerics.reproducible import full_precision
 from everypoint.base.track_arrays import Follow, TrackArrays
 from everypoint.config.load import checked
@@ -91,7 +92,7 @@ def _loaded(path: Path, what: str) -> dict[str, Any]:
             with zipfile.ZipFile(path) as archive:  # torch does not verify its checksums
                 if archive.testzip():
                     raise zipfile.BadZipFile
-        content = torch.load(path, map_location="cpu", weights_only=True)
+        content = load_torch(path)
     except Exception as error:  # torch raises many kinds
         raise InputError(what, "it is damaged, or contains something other than tensors") from error
     if not isinstance(content, dict) or "deform_mlp" not in content:

@@ -1,4 +1,4 @@
-"""Read TAP-Vid's pickles safely: only the functions that numpy arrays need can run.
+"""Read pickles safely: only the functions that numpy arrays need can run, or those that the caller lists.
 
 Only this module uses ``pickle``. Allowing the names of numpy's functions is not enough: a manipulated ``numpy.dtype``
 state can make numpy treat an array's bytes as pointers, and ``numpy.ndarray`` can allocate any amount of memory. So
@@ -18,7 +18,7 @@ import os
 import pickle
 import pickletools
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any, BinaryIO, ClassVar, NoReturn
 
 import numpy as np
@@ -201,6 +201,45 @@ class _IndexUnpickler(_ArraysUnpickler):
     dispatch[pickle.BINBYTES8[0]] = functools.partial(load_data, length_bytes=8, convert=bytes)
     dispatch[pickle.BYTEARRAY8[0]] = functools.partial(load_data, length_bytes=8, convert=bytearray)
     dispatch[pickle.BINUNICODE[0]] = functools.partial(load_data, length_bytes=4, convert=_text)
+
+
+class _NamesUnpickler(_ArraysUnpickler):
+    """An unpickler that knows only the given names instead of numpy's, and sets no state."""
+
+    dispatch: ClassVar = dict(_ArraysUnpickler.dispatch)
+
+    def __init__(self, file: BinaryIO, names: Mapping[tuple[str, str], Any], resolve: Callable[[Any], Any]) -> None:
+        super().__init__(file)
+        self._names, self._resolve = names, resolve
+
+    def find_class(self, module: str, name: str) -> Any:
+        if (module, name) not in self._names:
+            _refuse(f"it uses {module}.{name}")
+        return self._names[module, name]
+
+    def persistent_load(self, reference: Any) -> Any:
+        return self._resolve(reference)
+
+    def load_reduce(self) -> None:
+        function, arguments = self.stack[-2:]
+        if not any(function is allowed for allowed in self._names.values()):
+            _refuse("it calls something that it has not named")
+        self.stack[-2:] = [function(*arguments)]
+
+    def load_build(self) -> None:
+        """Drop a state, such as the versions of the layers in a ``state_dict``."""
+        self.stack.pop()
+
+    dispatch[pickle.REDUCE[0]] = load_reduce
+    dispatch[pickle.BUILD[0]] = load_build
+
+
+def load_with_names(file: BinaryIO, names: Mapping[tuple[str, str], Any], resolve: Callable[[Any], Any]) -> Any:
+    """Read the next pickle of a file. It may use only ``names``, whose keys are a module and a name in it.
+
+    ``resolve`` gives the object for a persistent ID. Other content and damage raise errors of many kinds.
+    """
+    return _NamesUnpickler(file, names, resolve).load()
 
 
 def _stored_array(

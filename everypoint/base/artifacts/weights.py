@@ -36,6 +36,8 @@ def load_tensors(path: str | os.PathLike[str], *, skip_objects: bool = False) ->
     import safetensors.torch
     import torch
 
+    from everypoint.base.artifacts.torch_files import load_torch
+
     try:
         if _is_safetensors(path):
             content = safetensors.torch.load_file(path)
@@ -43,7 +45,7 @@ def load_tensors(path: str | os.PathLike[str], *, skip_objects: bool = False) ->
             skipped = skip_objects and zipfile.is_zipfile(path)
             names = torch.serialization.get_unsafe_globals_in_checkpoint(path) if skipped else []
             with torch.serialization.safe_globals([(_Placeholder, name) for name in names]):
-                content = torch.load(path, map_location="cpu", weights_only=True)
+                content = load_torch(path)
     except Exception as error:  # torch raises many kinds of errors for hostile or damaged files
         why = first_sentence(error)
         raise AssetError(f"{path} is not a weight file or is damaged", why, "download it again") from error

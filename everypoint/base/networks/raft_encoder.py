@@ -166,9 +166,3 @@ def loaded[Network: nn.Module](network: Network, state: Mapping[str, Tensor], pa
     replace_linear(network.float())
     replace_pointwise(network)
     return network.requires_grad_(False).eval()
-
-
-def without_values(build: Callable[[], nn.Module]) -> nn.Module:
-    """Call ``build`` without allocating or initialising weights, to read shapes or to load weights later."""
-    with torch.device("meta"):
-        return build()

@@ -16,6 +16,7 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from everypoint.base.artifacts.weights import load_tensors, rename
+from everypoint.base.networks.empty import without_values
 from everypoint.base.networks.raft_encoder import STRIDE as CELL
 from everypoint.base.networks.raft_encoder import (
     encoder_names,
@@ -23,7 +24,6 @@ from everypoint.base.networks.raft_encoder import (
     loaded,
     resize_image,
     to_network_range,
-    without_values,
 )
 from everypoint.base.networks.reuse import reused
 from everypoint.base.numerics.overlap import through_device

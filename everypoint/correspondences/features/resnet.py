@@ -18,6 +18,7 @@ from torch import Tensor, nn
 
 from everypoint.base.artifacts.weights import check_fit, load_tensors
 from everypoint.base.host.progress import Progress
+from everypoint.base.networks.empty import without_values
 from everypoint.base.networks.reuse import reused
 from everypoint.base.networks.winograd import Winograd
 from everypoint.base.numerics.overlap import through_device
@@ -92,7 +93,8 @@ def _folded(
 ) -> nn.Conv2d:
     """A convolution that includes the batch norm after it."""
     weight, bias, mean, variance = (state[f"{block}{NORMS[layer]}.{part}"].float() for part in OF_NORM)
-    scale, made = weight / (variance + EPS).sqrt(), nn.Conv2d(inputs, outputs, side, stride, side // 2, device="meta")
+    scale = weight / (variance + EPS).sqrt()
+    made = without_values(lambda: nn.Conv2d(inputs, outputs, side, stride, side // 2))
     made.weight = nn.Parameter(state[f"{block}{layer}.weight"].float() * scale.view(-1, 1, 1, 1), requires_grad=False)
     made.bias = nn.Parameter(bias - mean * scale, requires_grad=False)
     return made

@@ -17,6 +17,7 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from everypoint.base.artifacts import atomic
+from everypoint.base.networks.empty import without_values
 from everypoint.base.numerics.reproducible import infer_each
 from everypoint.base.track_arrays import batches
 from everypoint.trackers import bundled
@@ -156,8 +157,7 @@ def load_network(path: Path) -> Ensemble:
     """The networks that :meth:`Ensemble.save` has written."""
     with safetensors.safe_open(path, "pt") as file:
         layout = json.loads(file.metadata()["layout"])
-    with torch.device("meta"):  # draws no random numbers
-        members = [SelectionNetwork(layout["cues"]) for _ in range(layout["members"])]
+    members = without_values(lambda: [SelectionNetwork(layout["cues"]) for _ in range(layout["members"])])
     ensemble = Ensemble(members, Calibration(**layout.get("calibration", {})))
     ensemble.load_state_dict(safetensors.torch.load_file(path), assign=True)
     return ensemble.requires_grad_(False)

@@ -65,10 +65,10 @@ def _is_npy_of_objects(path: Path) -> bool:
 
 
 def _load_torch(path: Path) -> Any:
-    import torch
+    from everypoint.base.artifacts.torch_files import load_torch  # which imports torch
 
     try:
-        return torch.load(path, map_location="cpu", weights_only=True)
+        return load_torch(path)
     except Exception as error:  # torch raises many kinds of errors for hostile or damaged files
         why = f"it is damaged, or contains other objects than tensors ({first_sentence(error)})"
         raise InputError(f"{shown(path)} cannot be read", why, "save only tensors with torch.save") from error

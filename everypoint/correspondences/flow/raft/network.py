@@ -23,7 +23,8 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from everypoint.base.networks.raft_encoder import fold_norms, without_values
+from everypoint.base.networks.empty import without_values
+from everypoint.base.networks.raft_encoder import fold_norms
 from everypoint.base.numerics.reproducible import replace_pointwise, side_by_side
 from everypoint.correspondences.flow.raft.lookup import (
     Lookup,

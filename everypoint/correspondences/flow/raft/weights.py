@@ -15,7 +15,8 @@ import torch
 from torch import Tensor
 
 from everypoint.base.artifacts.weights import check_fit, load_tensors, rename
-from everypoint.base.networks.raft_encoder import encoder_names, shapes_of, without_values
+from everypoint.base.networks.empty import without_values
+from everypoint.base.networks.raft_encoder import encoder_names, shapes_of
 from everypoint.correspondences.flow.raft.parts import RaftParts
 
 

@@ -18,7 +18,8 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from everypoint.base.artifacts.weights import check_fit
-from everypoint.base.networks.raft_encoder import shapes_of, without_values
+from everypoint.base.networks.empty import without_values
+from everypoint.base.networks.raft_encoder import shapes_of
 from everypoint.base.numerics.reproducible import full_precision
 from everypoint.correspondences.flow.raft.backend import padding
 from everypoint.correspondences.flow.raft.lookup import Lookup, build_lookup, first_held_level

@@ -6,13 +6,13 @@ import pytest
 import torch
 from torch import nn
 
+from everypoint.base.networks.empty import without_values
 from everypoint.base.networks.raft_encoder import (
     STRIDE,
     ResidualEncoder,
     feature_encoder,
     fold_norms,
     shapes_of,
-    without_values,
 )
 from everypoint.correspondences.flow.raft.parts import SIZES
 

@@ -323,7 +323,7 @@ def no_waiting(monkeypatch):
         lambda x: float(x[0]),
         lambda x: x.unique(),
         lambda x: x.long().repeat_interleave(x.long()),
-        lambda x: x.__setitem__(x > 0, 1.0),
+        lambda x: x.__setitem__(x > 0, x[1:].clone()),
         lambda x: x.sum().tolist(),
         lambda x: x.numpy(),
         lambda x: range(x[1].long()),

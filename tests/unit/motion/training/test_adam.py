@@ -103,7 +103,9 @@ import everypoint.motion.fit, everypoint.motion.inference.tracker
 from everypoint.correspondences.flow.raft.network import FrameCode, RaftNetwork
 from everypoint.correspondences.flow.raft.parts import RaftParts
 from everypoint.motion.training.adam import Adam
+from everypoint.trackers.selection.network import WEIGHTS, load_network
 
+load_network(WEIGHTS)
 network = RaftNetwork(RaftParts(small=True).state_dict(), small=True)
 image = torch.zeros(3, 128, 128)
 code = FrameCode(network.encode_features(image), network.encode_context(image))

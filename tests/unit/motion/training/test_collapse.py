@@ -70,8 +70,11 @@ def fitted(folder, name, steps, before=None, **optimize):
 
 @pytest.mark.slow
 def test_a_fit_that_diverges_by_its_learning_rate_ends_fully_trained(tmp_path):
-    made = fitted(tmp_path, "omnimotion-fast", 150, learning_rate=3.0)
-    rows = jsonl(tmp_path)
+    """About every second of these rates diverges, and the last bits decide which."""
+    for rate in np.arange(2, 6, 0.25).tolist():
+        made = fitted(tmp_path / str(rate), "omnimotion-fast", 150, learning_rate=rate)
+        if "retries" in (rows := jsonl(tmp_path / str(rate)))[-1]:
+            break
     assert [row["step"] for row in rows] == list(range(10, 151, 10))
     assert f"finished with 1/{2 ** rows[-1]['retries']} of the learning rates" in collapse(rows)
     assert answers_error(made) < 2  # px; the square moves by up to 45 against the background
