@@ -12,7 +12,7 @@ import numpy as np
 import torch
 
 from everypoint.base.artifacts import atomic
-from everypoint.base.artifacts.torch_files import load_torch
+from everypoint.base.artifacts.external.torch_files import load_torch
 from everypoint.base.numerics.reproducible import full_precision
 from everypoint.base.track_arrays import Follow, TrackArrays
 from everypoint.config.load import checked

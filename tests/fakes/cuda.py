@@ -15,6 +15,7 @@ from __future__ import annotations
 import contextlib
 from collections import Counter
 from collections.abc import Iterator
+from types import SimpleNamespace
 from typing import Any
 
 import numpy as np
@@ -218,6 +219,8 @@ def fake_cuda() -> Iterator[Counter[str]]:
             "CUDAGraph": refuse,
         }.items():
             patch.setattr(torch.cuda, name, value)
+        stream = SimpleNamespace(is_capturing=lambda: False)  # which torch's optimisers ask
+        patch.setattr(torch.accelerator, "current_stream", lambda *_: stream)
         backward = BackwardCFunction.apply
         with mode:
 

@@ -171,6 +171,8 @@ class _IndexUnpickler(_ArraysUnpickler):
             self.stack[-2:] = [arguments[1]]
         elif function is _from_buffer and isinstance(arguments[0], StoredBytes):
             data, dtype, shape, order = arguments[:4]
+            if order == "K":  # a transposed array: the shape is that in memory, and the order of its axes follows
+                shape = tuple(shape[axis] for axis in arguments[4])
             array = _stored_array(data, shape, dtype, order == "C", lambda read: _from_buffer(read, *arguments[1:]))
             self.stack[-2:] = [array]
         else:

@@ -36,7 +36,7 @@ def load_tensors(path: str | os.PathLike[str], *, skip_objects: bool = False) ->
     import safetensors.torch
     import torch
 
-    from everypoint.base.artifacts.torch_files import load_torch
+    from everypoint.base.artifacts.external.torch_files import load_torch
 
     try:
         if _is_safetensors(path):

@@ -1,6 +1,7 @@
 """The one reader of tracks that other programs have saved, for ``evaluate``, annotations and training.
 
 * ``names``: what trackers call their arrays.
+* ``torch_files``: the content of a file of ``torch.save``, also for weights.
 * ``containers``: the named arrays of a file or folder, whatever its format.
 * ``visibility``: booleans, probabilities and logits as one probability.
 * ``tracks``: :func:`~everypoint.base.artifacts.external.tracks.read_external_tracks`, which combines them.

@@ -65,7 +65,7 @@ def _is_npy_of_objects(path: Path) -> bool:
 
 
 def _load_torch(path: Path) -> Any:
-    from everypoint.base.artifacts.torch_files import load_torch  # which imports torch
+    from everypoint.base.artifacts.external.torch_files import load_torch
 
     try:
         return load_torch(path)

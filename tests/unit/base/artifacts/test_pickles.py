@@ -265,6 +265,14 @@ def test_an_index_reads_what_pickle_reads(tmp_path, protocol):
         assert all(np.array_equal(a, b) for a, b in zip(stored, array, strict=True)), name
 
 
+@pytest.mark.parametrize("protocol", [4, 5])
+def test_an_index_knows_the_shape_of_a_transposed_array(tmp_path, protocol):
+    video = np.arange(4 * 3 * 20 * 30).reshape(4, 3, 20, 30).transpose(0, 2, 3, 1)
+    stored = index_arrays_pickle(written(tmp_path / "d.pkl", pickle.dumps(video, protocol)))
+    assert stored.shape == (4, 20, 30, 3)
+    np.testing.assert_array_equal(stored[2], video[2])
+
+
 @pytest.mark.parametrize("name", [*hostile("x"), *BY_HAND])
 def test_an_index_refuses_the_same_pickles(tmp_path, name):
     data = BY_HAND.get(name) or pickle.dumps(hostile(tmp_path / "marker")[name])
