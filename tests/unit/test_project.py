@@ -18,6 +18,7 @@ from packaging.requirements import Requirement
 from tests.guards import texts
 from tests.shared import ROOT
 from tests.unit.test_guards import tree_of
+from tests.versions.__main__ import ENVIRONMENTS
 
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())
 EXTRAS = PROJECT["project"]["optional-dependencies"]
@@ -89,6 +90,11 @@ def test_environments_have_the_versions_of_the_lock(path):
     assert pins == [f"{name}=={lock[name][0]}" for name in (pin.split("==")[0] for pin in pins)]
     minimum = PROJECT["project"]["requires-python"].removeprefix(">=")
     assert f"python={minimum}" in content["dependencies"]
+
+
+def test_the_suites_for_other_versions_exist():
+    """CI does not run them."""
+    assert [path for one in ENVIRONMENTS.values() for path in one.suite if not (ROOT / path).exists()] == []
 
 
 def test_environments_named_by_rules_exist():

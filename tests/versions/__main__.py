@@ -23,7 +23,6 @@ SUITE = (  # every declared package is used by one of them
     "tests/unit/data/assets/test_places.py",
     "tests/unit/motion/inputs/depth/test_networks.py",
     "tests/unit/motion/training/test_pictures.py",
-    "tests/unit/pipeline/plan/test_tested.py",
     "tests/unit/pipeline/plan/display/test_view.py",
     "tests/unit/data/points/test_formats.py",
     "tests/unit/applications/report/test_html.py",
@@ -34,9 +33,9 @@ SUITE = (  # every declared package is used by one of them
     "tests/unit/pips_training/data/test_augment.py",
     "tests/unit/data/video/decoding/test_decode.py",
     "tests/unit/interfaces/viewer/test_server.py",
-    "tests/workflow/test_upgrade.py",
+    "tests/workflow/test_folder.py",
 )
-WITHOUT_EXTRAS = ("tests/versions", "tests/unit/base/host", "tests/workflow/test_upgrade.py")
+WITHOUT_EXTRAS = ("tests/versions", "tests/unit/base/host", "tests/workflow/test_folder.py")
 
 
 class Environment(NamedTuple):
@@ -46,10 +45,11 @@ class Environment(NamedTuple):
     python: str = sys.executable
     extras: str = "[all]"
     suite: tuple[str, ...] = SUITE
+    pins: tuple[str, ...] = ()
 
 
 ENVIRONMENTS = {
-    "lowest": Environment("lowest-direct"),
+    "lowest": Environment("lowest-direct", pins=("torchvision==0.25.0",)),  # the newest would raise torch
     "newest": Environment("highest"),
     "latest-python": Environment("highest", python="3.15", extras="", suite=WITHOUT_EXTRAS),
 }
@@ -62,7 +62,9 @@ def install(name: str) -> Path:
     python = place / ("Scripts/python.exe" if os.name == "nt" else "bin/python")
     subprocess.run([*uv, "venv", "--clear", "--python", wanted.python, place], check=True)
     add = [*uv, "pip", "install", "--python", python]
-    subprocess.run([*add, "--resolution", wanted.resolution, "--editable", f"{ROOT}{wanted.extras}"], check=True)
+    subprocess.run(
+        [*add, "--resolution", wanted.resolution, *wanted.pins, "--editable", f"{ROOT}{wanted.extras}"], check=True
+    )
     subprocess.run([*add, *FOR_TESTS], check=True)
     return python
 
