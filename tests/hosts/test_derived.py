@@ -50,5 +50,5 @@ def test_deeplabcut_makes_a_training_set_of_the_labels(several, column, n, clip)
 def test_movement_knows_the_individuals(tmp_path):
     poses = pytest.importorskip("movement.io.load_poses")
     MICE.export("deeplabcut", tmp_path / "a.csv")
-    found = poses.from_dlc_file(tmp_path / "a.csv", fps=30).position.sel(individuals="b", keypoints="tail")
+    found = poses.from_dlc_file(tmp_path / "a.csv", fps=30).position.sel(individual="b", keypoint="tail")
     np.testing.assert_allclose(found, MICE.xy[:, 2] - 0.5, atol=1e-3)

@@ -85,7 +85,7 @@ def test_the_widget_tracks_corrects_hides_and_saves(viewer, qtbot, tmp_path):
     assert np.flatnonzero(~done().features["visible"]).tolist() == [19]
     widget.file.value = tmp_path / "a.csv"
     widget.keep.native.click()
-    assert len(np.loadtxt(tmp_path / "a.csv", delimiter=",", skiprows=1)) == 24
+    assert len(np.loadtxt(tmp_path / "a.csv", str, delimiter=",", skiprows=1)) == 24
 
 
 def drag(layer, start, by):
