@@ -85,7 +85,10 @@ def test_the_widget_tracks_corrects_hides_and_saves(viewer, qtbot, tmp_path):
     assert np.flatnonzero(~done().features["visible"]).tolist() == [19]
     widget.file.value = tmp_path / "a.csv"
     widget.keep.native.click()
-    assert len(np.loadtxt(tmp_path / "a.csv", str, delimiter=",", skiprows=1)) == 24
+    table = np.genfromtxt(tmp_path / "a.csv", delimiter=",", names=True)
+    assert len(table) == 24
+    not_numbers = {name for name in table.dtype.names if np.isnan(table[name]).any()}
+    assert not_numbers == {"time_s", "source_time_s", "time_base"}  # an array has no frame rate; the last is text
 
 
 def drag(layer, start, by):
