@@ -17,6 +17,7 @@ from torch import Tensor
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.weights import check_fit, load_tensors
+from everypoint.base.networks.empty import without_values
 from everypoint.base.networks.reuse import reused
 from everypoint.base.numerics.reproducible import dtype_for, full_precision, replace_linear, replace_pointwise
 from everypoint.config.applications.segmentation import Segmentation
@@ -74,8 +75,7 @@ class Sam2(Pretrained):
         transformers = require("transformers", USER)
         state = load_tensors(self.weights)
         config = configuration(self.options.size, self.weights.parent)
-        with torch.device("meta"):  # skips the random weights, in this thread alone
-            network = transformers.Sam2VideoModel(config)
+        network = without_values(lambda: transformers.Sam2VideoModel(config))
         network.memory_attention = type(network.memory_attention)(config)  # its rotary tables are not in the file
         check_fit(state, {key: tuple(of.shape) for key, of in network.state_dict().items()}, str(self.weights), "SAM 2")
         network.load_state_dict({key: of.clone() for key, of in state.items()}, assign=True)

@@ -106,10 +106,11 @@ class _ArraysUnpickler(pickle._Unpickler):
     """Python's own unpickler, with a check in every opcode that could call something."""
 
     dispatch: ClassVar = dict(pickle._Unpickler.dispatch)
+    _names: Mapping[tuple[str, str], Any] = _ALLOWED
 
     def find_class(self, module: str, name: str) -> Any:
         try:
-            return _ALLOWED[(module, name)]
+            return self._names[(module, name)]
         except KeyError:
             _refuse(f"it uses {module}.{name}")
 
@@ -213,11 +214,6 @@ class _NamesUnpickler(_ArraysUnpickler):
     def __init__(self, file: BinaryIO, names: Mapping[tuple[str, str], Any], resolve: Callable[[Any], Any]) -> None:
         super().__init__(file)
         self._names, self._resolve = names, resolve
-
-    def find_class(self, module: str, name: str) -> Any:
-        if (module, name) not in self._names:
-            _refuse(f"it uses {module}.{name}")
-        return self._names[module, name]
 
     def persistent_load(self, reference: Any) -> Any:
         return self._resolve(reference)

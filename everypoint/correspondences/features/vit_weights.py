@@ -18,6 +18,7 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from everypoint.base.artifacts.weights import check_fit, load_tensors, rename_keys
+from everypoint.base.networks.empty import without_values
 from everypoint.base.networks.raft_encoder import shapes_of
 from everypoint.data.assets.fetch import is_offline, locate
 from everypoint.errors import AssetError
@@ -81,9 +82,10 @@ def empty_network(model: str, size: tuple[int, int] | None = None) -> nn.Module:
     """The timm network without weights, for images of ``size`` (H, W); by default for those of its training."""
     import timm  # takes seconds
 
-    with torch.device("meta"):  # do not waste time on random weights
-        name = ARCHITECTURES[model].timm
-        return timm.create_model(name, pretrained=False, num_classes=0, img_size=size, weight_init="skip")
+    name = ARCHITECTURES[model].timm
+    return without_values(
+        lambda: timm.create_model(name, pretrained=False, num_classes=0, img_size=size, weight_init="skip")
+    )
 
 
 def expected_shapes(model: str, *, authors: bool) -> dict[str, tuple[int, ...]]:

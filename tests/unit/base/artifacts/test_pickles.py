@@ -246,6 +246,7 @@ def large_arrays() -> dict:
         "the same again": frames,
         "fortran": np.asfortranarray(frames),
         "transposed": frames.transpose(0, 2, 1, 3),
+        "channels moved last": np.arange(4 * 3 * 20 * 30).reshape(4, 3, 20, 30).transpose(0, 2, 3, 1),
         "big-endian": random.random((4, 400)).astype(">f8"),
         "padded bytes": np.array([random.bytes(count) + b"\xd9" for count in (3000, 10, 5000)]),
     }
@@ -261,16 +262,9 @@ def test_an_index_reads_what_pickle_reads(tmp_path, protocol):
     for name, array in large_arrays().items():
         stored = found["large"][name]
         assert isinstance(stored, StoredArray), name
+        assert stored.shape == array.shape, name
         assert same(np.asarray(stored), array), name
         assert all(np.array_equal(a, b) for a, b in zip(stored, array, strict=True)), name
-
-
-@pytest.mark.parametrize("protocol", [4, 5])
-def test_an_index_knows_the_shape_of_a_transposed_array(tmp_path, protocol):
-    video = np.arange(4 * 3 * 20 * 30).reshape(4, 3, 20, 30).transpose(0, 2, 3, 1)
-    stored = index_arrays_pickle(written(tmp_path / "d.pkl", pickle.dumps(video, protocol)))
-    assert stored.shape == (4, 20, 30, 3)
-    np.testing.assert_array_equal(stored[2], video[2])
 
 
 @pytest.mark.parametrize("name", [*hostile("x"), *BY_HAND])
