@@ -1,57 +1,97 @@
 """Time and memory of one optimiser step of each preset that fits a motion model.
 
     python benchmarks/speed/step.py
-    python benchmarks/speed/step.py --device cuda --overrides '{all: {optimize: {capture: never, matmul: tf32}}}'
+    python benchmarks/speed/step.py --device cuda --overrides '{all: {optimize: {compile: never, matmul: tf32}}}'
 
-The batch is the preset's own; matches and long tracks are exact ones of a rendered scene. Times are medians, taken
-after the first steps, which record a CUDA graph. "all steps" is the time that the preset's whole schedule takes at this
-pace.
+The batch is the preset's own; matches and long tracks are exact ones of a rendered scene. Each phase of the schedule is
+timed by itself, as the mean of successive steps with their draws, after those that record a CUDA graph. "all steps" is
+the time that the whole schedule takes at this pace, and "compiling" includes the comparison with the plain step.
 """
 
 from __future__ import annotations
 
 import argparse
+import functools
+import gc
+import itertools
 import resource
-import statistics
 import time
-from typing import Any
+from typing import Any, NamedTuple
 
 import torch
 
 from benchmarks.common.problem import long_tracks, problem, with_long_range
 from benchmarks.common.runs import add_overrides, markdown, provenance, read_overrides
-from everypoint.base.artifacts.matches import Matches
 from everypoint.base.numerics.reproducible import products_in
 from everypoint.config.load import deep_merge
 from everypoint.config.presets import load_preset
 from everypoint.motion.fit import prepare
+from everypoint.motion.training.trainer import Trainer
 
 PRESETS = ("omnimotion", "omnimotion-lite", "omnimotion-depth", "cadex", "cadex-nomatch")
 PRESETS += ("motion-model", "cadex-fast", "omnimotion-fast")
 WARM_UP = 5  # steps that are not timed: three run as they are, then the graph is recorded and replayed
 
+scene = functools.cache(lambda: problem(24, (128, 128)))
 
-def measure(
-    name: str, overrides: dict[str, Any], matches: Matches, images: object, device: str, repeats: int, grid: str
-) -> list[str]:
-    """One row of the table."""
-    preset = load_preset(name, deep_merge({"all": {"model": {"nvp": {"hash_grid": grid}}}}, overrides))
-    steps = preset.optimize.steps
-    start = round((0.6 if grid == "auto" else 0.3) * steps)  # every loss term counts, or the codes are not yet frozen
-    if name == "cadex":
-        matches = with_long_range(matches)
-    seconds = []
-    with products_in(preset.optimize.matmul, device):
-        data = long_tracks(matches.frames, matches.size) if preset.long_tracks else matches
-        trainer = prepare(data, preset, device, 0, images)
-        for step in range(start, start + WARM_UP + repeats):
-            started = time.perf_counter()
-            trainer.step(step)
-            if device == "cuda":
-                torch.cuda.synchronize()
-            seconds.append(time.perf_counter() - started)
-    step = statistics.median(seconds[WARM_UP:])
-    return [name, f"{1e3 * step:.1f}", f"{step * steps / 60:.1f}", f"{peak_memory(device):.2f}"]
+
+class StepTimes(NamedTuple):
+    """What the steps of one preset take."""
+
+    by_phase: list[float]  # ms
+    all_minutes: float
+    peak_gib: float
+    compile_seconds: float
+    arithmetic: str
+
+
+def trainer_of(name: str, overrides: dict[str, Any], device: str) -> Trainer:
+    """A preset's trainer for the rendered scene."""
+    preset, (images, matches) = load_preset(name, overrides), scene()
+    if preset.long_tracks:
+        return prepare(long_tracks(matches.frames, matches.size), preset, device, 0, images)
+    return prepare(with_long_range(matches) if name == "cadex" else matches, preset, device, 0, images)
+
+
+def phases(trainer: Trainer) -> list[range]:
+    """The steps of each phase that is long enough to be timed."""
+    steps = trainer.options.steps
+    starts = [next(group) for _, group in itertools.groupby(range(steps), lambda step: trainer.plan(step).phase)]
+    return [range(first, end) for first, end in itertools.pairwise([*starts, steps]) if end - first > WARM_UP]
+
+
+def measure(name: str, overrides: dict[str, Any], device: str, repeats: int) -> StepTimes:
+    """Time ``repeats`` steps in each phase of a preset."""
+    if device == "cuda":
+        gc.collect()
+        torch.cuda.empty_cache()
+        torch.cuda.reset_peak_memory_stats()
+    trainer, by_phase, minutes = trainer_of(name, overrides, device), [], 0.0
+    with products_in(trainer.options.matmul, device):
+        compiling = seconds_of(trainer.check_backend, device)
+        for phase in phases(trainer):
+            run = functools.partial(_run_steps, trainer)
+            run(phase[:WARM_UP])
+            timed = phase[WARM_UP : WARM_UP + repeats]
+            by_phase.append(1e3 * seconds_of(functools.partial(run, timed), device) / len(timed))
+            minutes += by_phase[-1] * len(phase) / 60_000
+    trainer.release()
+    return StepTimes(by_phase, minutes, peak_memory(device), compiling, trainer.backend.arithmetic)
+
+
+def _run_steps(trainer: Trainer, steps: range) -> None:
+    for step in steps:
+        trainer.step(step)
+
+
+def seconds_of(work: Any, device: str) -> float:
+    """The time until the device has finished what ``work()`` gives it."""
+    wait = torch.cuda.synchronize if device == "cuda" else lambda: None
+    wait()
+    started = time.perf_counter()
+    work()
+    wait()
+    return time.perf_counter() - started
 
 
 def peak_memory(device: str) -> float:
@@ -70,14 +110,13 @@ def main() -> None:
     parser.add_argument("--repeats", type=int, default=10)
     parser.add_argument("--hash-grid", choices=["auto", "torch", "tinycudann"], default="auto")
     arguments = parser.parse_args()
-    overrides = read_overrides(arguments.overrides, arguments.presets)
-    images, matches = problem(24, (128, 128))
-    rows = []
+    grid = {"all": {"model": {"nvp": {"hash_grid": arguments.hash_grid}}}}
+    overrides, rows = deep_merge(grid, read_overrides(arguments.overrides, arguments.presets)), []
     for name in arguments.presets:
-        if arguments.device == "cuda":
-            torch.cuda.reset_peak_memory_stats()
-        rows.append(measure(name, overrides, matches, images, arguments.device, arguments.repeats, arguments.hash_grid))
-    table = markdown(["preset", "ms per step", "all steps, min", "peak GiB"], rows)
+        times = measure(name, overrides, arguments.device, arguments.repeats)
+        figures = (f"{figure:.1f}" for figure in (times.all_minutes, times.peak_gib, times.compile_seconds))
+        rows.append([name, ", ".join(f"{ms:.1f}" for ms in times.by_phase), *figures])
+    table = markdown(["preset", "ms per step, by phase", "all steps, min", "peak GiB", "compiling, s"], rows)
     print(f"{provenance()}, {torch.get_num_threads()} threads\n\n{table}")
 
 

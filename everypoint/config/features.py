@@ -9,7 +9,7 @@ from pydantic import Field, PositiveInt
 
 from everypoint.config.base import Method, Weights, choice
 from everypoint.config.cost import NOTES, TORCH_MB, Cost, Size
-from everypoint.config.precision import PRECISION, Precision
+from everypoint.config.precision import HALF_PRECISION, PRECISION, HalfPrecision, Precision
 
 _PATCH = re.compile(r"vit(?P<kind>[sb])(?P<patch>\d+)")
 _SECONDS = {"dino-vits16": 6.0, "dino-vits8": 50.0, "dinov2-vits14": 4.0, "dinov2-vits14-reg": 4.0}  # per megapixel
@@ -91,6 +91,7 @@ class Vit(FeatureMethod):
     short_side: PositiveInt | None = Field(
         None, description="With resize omnimotion, pixels of the shorter side. Null: 480, or 420 with patches of 14."
     )
+    precision: HalfPrecision = Field("half-on-gpu", description=f"Arithmetic of the products. {HALF_PRECISION}")
 
     @property
     def weights_or_default(self) -> str:

@@ -9,7 +9,9 @@ from pydantic import BeforeValidator, Field, PositiveFloat, PositiveInt
 
 from everypoint.config.base import Method, Runtime, Weights, choice
 from everypoint.config.cost import NOTES, PLAIN_MB, START, TORCH_MB, Cost, Size
+from everypoint.config.precision import HALF_PRECISION, HalfPrecision
 
+CPU_BATCH, CPU_VOLUME_GIB = 4, 4.0  # of RAFT, unless its options are set
 POWERS = (1, 2, 4, 8, 16, 32)
 BLOCK_MB = 128  # of finished flows that wait to be written into one file: 78 flows at 854x480
 
@@ -82,28 +84,32 @@ class Raft(FlowMethod):
         False,
         description="Refine each flow by a patch search at full resolution on the CPU. Tracks then drift less.",
     )
-    precision: Literal["auto", "float32", "float16", "bfloat16"] = Field(
-        "float32",
-        description="Arithmetic of the convolutions. auto: bfloat16 on a CPU that has it, except on Windows; else "
-        "float32. Correlation and positions stay in float32.",
+    precision: HalfPrecision = Field(
+        "half-on-gpu",
+        description=f"Arithmetic of the convolutions. {HALF_PRECISION} Correlation and positions stay in float32.",
     )
-    batch: Runtime[PositiveInt] = Field(
-        1, description="Frame pairs per network call, which a CPU computes side by side. More need more memory."
+    batch: Runtime[PositiveInt | None] = Field(
+        None,
+        description="Frame pairs per network call. More need more memory. Null: 4 on a CPU, which computes them side "
+        "by side, and on a GPU as many as suit its free memory.",
     )
     lookup: Runtime[Literal["auto", "volume", "sampled"]] = Field(
         "auto",
         description="Hold all correlations of a pair, or compute those looked up. `auto` chooses by volume_gib.",
     )
-    volume_gib: Runtime[PositiveFloat] = Field(
-        4.0, description="With lookup `auto`, the largest size of all correlations of a call, in GiB."
+    volume_gib: Runtime[PositiveFloat | None] = Field(
+        None,
+        description="With lookup `auto`, the largest size of all correlations of a call, in GiB. Null: 4 on a CPU, and "
+        "half of the free memory on a GPU.",
     )
 
     def cost(self, size: Size) -> Cost:
         pairs, pixels = count_pairs(size.frames, self.gaps), size.megapixels
         seconds = pairs * pixels * (1.2 + 0.36 * self.iterations) + 2.5 * size.frames * pixels
-        volume = min(5.4 * (pixels * 1e6 / 64) ** 2 * self.batch / 2**20, self.volume_gib * 1024)
+        batch = self.batch or CPU_BATCH
+        volume = min(5.4 * (pixels * 1e6 / 64) ** 2 * batch / 2**20, (self.volume_gib or CPU_VOLUME_GIB) * 1024)
         kept = min(4 * pairs * pixels, 2 * BLOCK_MB)  # one file that is being written, and the queue behind it
-        memory = TORCH_MB + volume + 800 * pixels * self.batch + kept
+        memory = TORCH_MB + volume + 800 * pixels * batch + kept
         on_host = (0.2 if self.refine else 0.03) * pairs * pixels
         return Cost(seconds, memory, single=on_host, disk=self.disk(size))
 

@@ -8,6 +8,8 @@ from pydantic import AfterValidator, Field, PositiveFloat, PositiveInt
 
 from everypoint.config.base import Options, Runtime, as_numbers
 
+LONG_FIT_STEPS = 10_000  # compiling takes longer than it saves in a shorter fit
+
 
 class OptimizeOptions(Options):
     """The training of the motion model of one video."""
@@ -70,10 +72,20 @@ class OptimizeOptions(Options):
         description="Replay steps as CUDA graphs. auto: on CUDA, if possible and if all plug-ins allow it; "
         "always: whatever they declare, and raise an error if not possible.",
     )
+    compile: Runtime[Literal["auto", "always", "never"]] = Field(
+        "auto",
+        description="Compile the step on CUDA. auto: in fits of 10,000 steps or more, if the node can and if the "
+        "result agrees with the plain step; always: in any fit, and raise an error otherwise.",
+    )
+    precision: Literal["auto", "float32"] = Field(
+        "auto",
+        description="Arithmetic of the hidden layers. auto: 16 bits in a compiled step, else float32. Coordinates, "
+        "the field's filters, compositing and losses always keep their precision.",
+    )
     matmul: Literal["float32", "tf32"] = Field(
         "float32",
-        description="Precision of matrix products on CUDA. tf32 rounds factors to 11 bits, including coordinates that "
-        "networks get as input. It has no effect on a CPU. The gain in speed has not been measured yet.",
+        description="Precision of float32 products on CUDA. tf32 rounds factors to 11 bits, including coordinates that "
+        "networks get as input. It has no effect on a CPU.",
     )
     tensorboard: Runtime[bool] = Field(True, description="Write TensorBoard scalars.")
     pictures: Runtime[Annotated[float, Field(ge=0, le=1)]] = Field(

@@ -54,6 +54,8 @@ def save_model(path: str | os.PathLike[str], model: VideoModel | WindowedModel) 
         content["inference"] = json.dumps(model.inference, sort_keys=True)
     if model.warnings:
         content["warnings"] = model.warnings
+    if model.fitted_on:
+        content["fitted_on"] = json.dumps(model.fitted_on, sort_keys=True)
     if model.plugin_code:
         content["plugin_code"] = model.plugin_code
     if plugins_in(model.options):
@@ -140,6 +142,8 @@ def _load(file: str | os.PathLike[str] | BinaryIO, path: str | os.PathLike[str],
         model.loss_state, model.warnings = content.get("loss_state"), content.get("warnings")
         if "video" in content:
             model.video, model.preset = VideoMeta(**content["video"]), str(content["preset"])
+        if "fitted_on" in content:
+            model.fitted_on = json.loads(content["fitted_on"])
         if "inference" in content:
             model.inference = dict(json.loads(content["inference"]))
         if "long_tracks" in content:

@@ -117,16 +117,21 @@ def optimize(
         trainer.model.video, trainer.model.preset = meta, name
         trainer.model.plugin_code = installed_code(preset.model)
         check_reloading(trainer.model)
+        trainer.check_backend()  # on the initial weights: near an optimum, rounding decides a gradient's direction
         if start:
             _start_from(start, trainer, meta)
         every = preset.optimize.score_every
         snapshots = Snapshots(out_folder, every, annotations) if every else None
         fitting = Fitting(trainer, checkpoints, Pictures(images, preset.optimize.pictures), snapshots)
-        fitting.train()
+        try:
+            fitting.train()
+        finally:
+            trainer.release()
     trainer.write_depth_maps()
     trainer.model.warnings = fit_warnings(fitting.rows)
     for sentence in trainer.model.warnings:  # whoever loads the model gets them as warnings
         logger.info("%s", sentence)
+    trainer.model.fitted_on = fitting.fitted_on
     trainer.model.inference = inference_options(preset)
     trainer.model.loss_state = trainer.plugins.parameters.values()
     save_model(out_folder / "model.pt", trainer.model)

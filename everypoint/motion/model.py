@@ -66,6 +66,7 @@ class VideoModel(nn.Module):
     plugin_seed = 0  # from which these drew their random numbers when it was built
     loss_state: dict[str, dict[str, Tensor]] | None = None  # the parameters of the plug-in losses that trained it
     warnings: list[str] | None = None  # the signs that its fit has failed; unknown in older files
+    fitted_on: list[dict[str, str]] | None = None  # each device and arithmetic of its fit; unknown in older files
     point_bytes: int  # of one hidden layer for one point, which determines how many a read-out handles at once
 
     def __init__(self, frames: int, frame_size: tuple[int, int], options: Any) -> None:

@@ -1,7 +1,7 @@
 description: OmniMotion with one depth per pixel, which starts from a depth prior, instead of a rendered volume.
 tracker: model
 faster: omnimotion-fast
-flow: {kind: raft, iterations: 20, warm_start: true, batch: 4, gaps: all}
+flow: {kind: raft, iterations: 20, warm_start: true, gaps: all}
 features: {kind: vit, model: dino-vits16}
 depth: {kind: depth-anything}
 matches: {chain: true, depth_mask: false}

@@ -1,6 +1,6 @@
 description: A small OmniMotion that learns from RAFT's flows, checked by cycle consistency and DINOv2.
 tracker: model
-flow: {kind: raft, iterations: 5, converged_px: 8, warm_start: true, batch: 4, refine: true, precision: auto}
+flow: {kind: raft, iterations: 5, converged_px: 8, warm_start: true, refine: true, precision: auto}
 features: {kind: vit, model: dinov2-vits14, short_side: 336}
 long_tracks: {features: {kind: resnet}}
 model:

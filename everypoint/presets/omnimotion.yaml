@@ -1,7 +1,7 @@
 description: OmniMotion as published. Needs a GPU and DINO.
 tracker: model
 faster: omnimotion-fast
-flow: {kind: raft, iterations: 20, warm_start: true, batch: 4, gaps: all}
+flow: {kind: raft, iterations: 20, warm_start: true, gaps: all}
 features: {kind: vit, model: dino-vits16}
 matches: {chain: true}
 model: {kind: field}

@@ -198,7 +198,7 @@ class _Event:
 
 
 @contextlib.contextmanager
-def fake_cuda() -> Iterator[Counter[str]]:
+def fake_cuda(free_bytes: int = 11 * 2**30) -> Iterator[Counter[str]]:
     """Let torch report one GPU, which this process computes on. Yields the host's waits, by function."""
     mode = _FakeCuda()
 
@@ -211,12 +211,16 @@ def fake_cuda() -> Iterator[Counter[str]]:
         patch.setattr(torch, "Generator", _Generator)
         replaced = {"is_available": lambda: True, "device_count": lambda: 1, "current_device": lambda: 0}
         replaced |= {name: lambda *_: None for name in ("empty_cache", "is_current_stream_capturing")}
+        replaced |= {name: lambda *_: 0 for name in ("memory_reserved", "memory_allocated")}
         for name, value in {
             **replaced,
             "Event": lambda: _Event(mode.waits),
             "synchronize": lambda *_: _Event(mode.waits).synchronize(),
             "current_stream": lambda *_: None,
             "CUDAGraph": refuse,
+            "get_device_name": lambda *_: "Mock GPU",
+            "get_device_capability": lambda *_: (8, 0),
+            "mem_get_info": lambda *_: (free_bytes, 80 * 2**30),
         }.items():
             patch.setattr(torch.cuda, name, value)
         stream = SimpleNamespace(is_capturing=lambda: False)  # which torch's optimisers ask

@@ -67,7 +67,7 @@ ORDERS = {
     ),
     "everypoint.motion": (
         "inputs layers model",
-        "inference probes",
+        "backends inference probes",
         "windows",
         "files fitted_map training",
         "fit inference.tracker lattice omnimotion",  # the tracker opens stored models

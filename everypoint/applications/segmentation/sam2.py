@@ -19,7 +19,8 @@ from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.weights import check_fit, load_tensors
 from everypoint.base.networks.empty import without_values
 from everypoint.base.networks.reuse import reused
-from everypoint.base.numerics.reproducible import dtype_for, full_precision, replace_linear, replace_pointwise
+from everypoint.base.numerics.precision import dtype_for
+from everypoint.base.numerics.reproducible import full_precision, replace_linear, replace_pointwise
 from everypoint.config.applications.segmentation import Segmentation
 from everypoint.correspondences.features.resnet import DEVIATION, MEAN
 from everypoint.correspondences.flow.warps import resized

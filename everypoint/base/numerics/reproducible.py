@@ -14,7 +14,6 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from everypoint.base.host.system import WINDOWS
 from everypoint.base.host.threads import in_threads, torch_on_one_thread
 
 AT_ONCE = 4  # items that are computed side by side, each of which needs memory
@@ -98,14 +97,6 @@ def suit_processor() -> None:
 
 def _is_x86() -> bool:
     return platform.machine().lower() in ("x86_64", "amd64")
-
-
-def dtype_for(precision: str, device: torch.device | str) -> torch.dtype:
-    """The data type of a network with the option ``precision``. ``auto`` is bfloat16 on a CPU that computes in it."""
-    native = torch.backends.mkldnn.enabled and getattr(torch.cpu, "_is_avx512_bf16_supported", bool)()
-    native = native and not WINDOWS  # its kernels crash under Wine, where Windows is tested
-    automatic = precision == "auto" and native and torch.device(device).type == "cpu"
-    return torch.bfloat16 if automatic or precision == "bfloat16" else torch.float32
 
 
 def fast(x: Tensor) -> bool:
@@ -251,12 +242,19 @@ def full_precision() -> Iterator[None]:
 
     Matrix products keep the precision of an enclosing :func:`products_in`, but not the one that a caller has set.
     """
-    is_callers_tf32 = torch.backends.cuda.matmul.fp32_precision == "tf32" and not _OPEN_PRECISIONS
     cudnn = torch.backends.cudnn  # its `flags` reads allow_tf32, which raises once a caller has set fp32_precision
-    before = cudnn.benchmark, cudnn.deterministic, cudnn.conv.fp32_precision
-    cudnn.benchmark, cudnn.deterministic, cudnn.conv.fp32_precision = False, True, "ieee"
-    try:
-        with products_in("float32", "cuda") if is_callers_tf32 else contextlib.nullcontext():
-            yield
-    finally:
-        cudnn.benchmark, cudnn.deterministic, cudnn.conv.fp32_precision = before
+    with contextlib.ExitStack() as restoring:
+
+        def change(settings: Any, name: str, value: object) -> None:
+            restoring.callback(setattr, settings, name, getattr(settings, name))
+            setattr(settings, name, value)
+
+        change(cudnn, "benchmark", False)
+        change(cudnn, "deterministic", True)
+        # A setting that is only inherited reads like a chosen one, and stops following once it is written back.
+        for settings in (torch.backends, cudnn, cudnn.conv):
+            if cudnn.conv.fp32_precision != "ieee":
+                change(settings, "fp32_precision", "ieee")
+        if torch.backends.cuda.matmul.fp32_precision == "tf32" and not _OPEN_PRECISIONS:
+            restoring.enter_context(products_in("float32", "cuda"))
+        yield

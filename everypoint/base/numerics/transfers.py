@@ -17,6 +17,12 @@ def upload(array: np.ndarray, device: torch.device | str) -> Tensor:
     return tensor.pin_memory().to(device, non_blocking=True)
 
 
+def free_bytes(device: torch.device) -> int:
+    """The memory of a GPU that this process can still allocate, including what torch's allocator has cached."""
+    cached = torch.cuda.memory_reserved(device) - torch.cuda.memory_allocated(device)
+    return torch.cuda.mem_get_info(device)[0] + cached
+
+
 def download(tensors: Sequence[Tensor]) -> list[np.ndarray]:
     """Tensors of one type as arrays, with a single wait."""
     joined = torch.cat([tensor.flatten() for tensor in tensors]).cpu()

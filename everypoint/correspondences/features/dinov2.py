@@ -13,7 +13,8 @@ import torch.nn.functional as F
 from torch import Tensor
 
 from everypoint.base.artifacts.weights import check_fit, load_tensors
-from everypoint.base.numerics.reproducible import dtype_for, linear, linear_gelu
+from everypoint.base.numerics.precision import dtype_for
+from everypoint.base.numerics.reproducible import linear, linear_gelu
 from everypoint.base.numerics.transfers import upload
 from everypoint.correspondences.features.vit_weights import (
     ARCHITECTURES,

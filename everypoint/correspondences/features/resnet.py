@@ -22,8 +22,8 @@ from everypoint.base.networks.empty import without_values
 from everypoint.base.networks.reuse import reused
 from everypoint.base.networks.winograd import Winograd
 from everypoint.base.numerics.overlap import through_device
+from everypoint.base.numerics.precision import dtype_for
 from everypoint.base.numerics.reproducible import (
-    dtype_for,
     full_precision,
     infer_each,
     replace_layers,

@@ -6,6 +6,7 @@ objects have similar features, even in another light or from another side. The n
 
 from __future__ import annotations
 
+import contextlib
 import functools
 from collections.abc import Iterator, Mapping
 from pathlib import Path
@@ -19,8 +20,9 @@ from torch import Tensor, nn
 
 from everypoint.base.networks.reuse import reused
 from everypoint.base.numerics.overlap import through_device
+from everypoint.base.numerics.precision import dtype_for
 from everypoint.base.numerics.reproducible import replace_linear
-from everypoint.base.numerics.transfers import upload
+from everypoint.base.numerics.transfers import free_bytes, upload
 from everypoint.config import features as options_of
 from everypoint.correspondences.features.base import FeatureBackend
 from everypoint.correspondences.features.vit_weights import (
@@ -34,7 +36,7 @@ from everypoint.correspondences.features.vit_weights import (
 )
 from everypoint.errors import ConfigError
 
-CUDA_BYTES = 2 * 2**30  # memory for the activations of one call on a GPU
+MEMORY_SHARE = 0.25  # of a GPU's free memory, for the activations of one call
 CUDA_FRAMES = 8  # per call, at most; the device waits while the host prepares the first call
 
 
@@ -76,14 +78,15 @@ class Vit(FeatureBackend):
         model = self._options.model
         state = reused(("vit", self.weights, model, self._device), self._load)
         vit = build_network(state, model, size).to(self._device)
-        batch = self._together(h * w)
+        batch, dtype = self._together(h * w), dtype_for(self._options.precision, self._device, tolerates_half=True)
 
         def read(start: int) -> np.ndarray:
             return _resized(frames[start : start + batch], size)
 
         def encode(some: np.ndarray) -> Tensor:
-            tokens = vit.forward_features(self._images(some))[:, self._network.prefix :]  # [B, h w, C]
-            return F.normalize(tokens, dim=-1).half()
+            with torch.autocast(self._device.type, dtype) if dtype != torch.float32 else contextlib.nullcontext():
+                tokens = vit.forward_features(self._images(some))[:, self._network.prefix :]  # [B, h w, C]
+            return F.normalize(tokens.float(), dim=-1).half()
 
         for tokens in through_device(read, encode, range(0, len(frames), batch), self._device):
             yield from tokens.reshape(len(tokens), h, w, -1)
@@ -100,11 +103,12 @@ class Vit(FeatureBackend):
         return (images - mean) / std
 
     def _together(self, patches: int) -> int:
-        """Frames per call: one on a CPU, where more are not faster; on a GPU as many as fit in :data:`CUDA_BYTES`."""
+        """Frames per call: one on a CPU, where more are not faster; on a GPU as many as suit its free memory."""
         if self._device.type == "cpu":
             return 1
         per_token = self._network.width * (2 * MLP_RATIO + 8) * 4  # two hidden layers; qkv, attention, two residuals
-        return min(CUDA_FRAMES, max(1, CUDA_BYTES // ((patches + self._network.prefix) * per_token)))
+        fitting = MEMORY_SHARE * free_bytes(self._device) / ((patches + self._network.prefix) * per_token)
+        return min(CUDA_FRAMES, max(1, int(fitting)))
 
 
 def _resized(frames: np.ndarray, size: tuple[int, int]) -> np.ndarray:

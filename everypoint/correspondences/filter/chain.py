@@ -16,6 +16,7 @@ import torch
 from torch import Tensor
 
 from everypoint.correspondences.filter.appearance import similarity
+from everypoint.correspondences.filter.filter import rows_to_check
 from everypoint.correspondences.filter.video import MatchVideo
 from everypoint.geometry import inside_index, sample_index
 
@@ -55,8 +56,8 @@ def _walk(video: MatchVideo, i: int, direction: int, wanted: set[int]) -> Iterat
             flow = torch.where((cycle | occluded)[:, None], classes.target - pixels, flow)
         target = pixels + flow
         ok = ok & ~cycle & ~occluded & inside_index(target, *video.store.size)
-        rows = ok.nonzero()[:, 0]
-        ok[rows] = _looks_alike(video, i, j, pixels[rows], target[rows], image[rows])
+        rows = rows_to_check(ok)
+        ok[rows] &= _looks_alike(video, i, j, pixels[rows], target[rows], image[rows])
         ok = ok | cycle
         if j in wanted:
             yield j, ChainedPair(flow, ok, occluded, vetoed, cycle | occluded)
@@ -79,7 +80,7 @@ def _looks_alike(video: MatchVideo, i: int, j: int, pixels: Tensor, points: Tens
     first, second = video.map(i), video.map(j)
     if first is None:
         return alike
-    check = alike.nonzero()[:, 0]
+    check = rows_to_check(alike)
     cosine = similarity(first, pixels[check], second, points[check])
-    alike[check] = cosine > video.options.chain_appearance
+    alike[check] &= cosine > video.options.chain_appearance
     return alike

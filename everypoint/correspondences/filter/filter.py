@@ -66,7 +66,7 @@ def classify(
     occluded = vetoed = torch.zeros_like(cycle)
     checked = pair.gap >= options.appearance_gap
     if pair.features_i is not None and (checked or for_score):
-        rows = slice(None) if cycle.is_cuda else cycle.nonzero()[:, 0]  # counting them would wait for a GPU
+        rows = rows_to_check(cycle)
         cosine = error.new_zeros(len(points))
         cosine[rows] = similarity(pair.features_i, points[rows], pair.features_j, target[rows])
         cosine.masked_fill_(~cycle, 0)
@@ -80,6 +80,11 @@ def classify(
         occluded = inside & large & (second < options.cycle_threshold) & ~cycle
         error = torch.where(occluded, second, error)
     return PointClasses(target, cycle, occluded, vetoed, error, cosine)
+
+
+def rows_to_check(mask: Tensor) -> Tensor | slice:
+    """An index of at least the rows in ``mask`` bool [N]. A GPU takes all, since the host would wait to count them."""
+    return slice(None) if mask.is_cuda else mask.nonzero()[:, 0]
 
 
 def _length(vectors: Tensor) -> Tensor:

@@ -13,11 +13,13 @@ never twice while M p(x) <= 1. The random order avoids regular patterns in the i
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 
 import numpy as np
 import torch
 from torch import Tensor
 
+from everypoint.base.numerics.transfers import upload
 from everypoint.config.matches import MatchOptions
 
 WEIGHT_STEPS = 2**20  # per unit of weight
@@ -41,7 +43,20 @@ def count_weights(counts: np.ndarray) -> np.ndarray:
     return 1 / np.sqrt(counts.astype(np.float64) + 1)
 
 
-def draw(weights: Tensor, order: Tensor, limit: int, seed: int, pair: tuple[int, int]) -> Tensor:
+def total_and_least(weights: Tensor) -> Tensor:
+    """The sum of weights [n] and the smallest positive one, as the integers [2] that :func:`draw` needs on the host."""
+    whole = _whole(weights)
+    total = whole.sum()
+    return torch.stack([total, torch.where(whole > 0, whole, total).min() if len(whole) else total])
+
+
+def _whole(weights: Tensor) -> Tensor:
+    return (weights * WEIGHT_STEPS).long()  # sums of integers are equal on all devices
+
+
+def draw(
+    weights: Tensor, order: Tensor, limit: int, seed: int, pair: tuple[int, int], known: Sequence[int] = ()
+) -> Tensor:
     """Draw M rows of one pair, enough that the lightest pixel appears once on average, but at most K.
 
     The result depends only on the arguments, so the order of pairs does not matter.
@@ -52,19 +67,20 @@ def draw(weights: Tensor, order: Tensor, limit: int, seed: int, pair: tuple[int,
         limit: largest number of rows K.
         seed: seed of the run.
         pair: frames (i, j).
+        known: the :func:`total_and_least` of the weights. Without it, the host waits for the device.
 
     Returns:
         int64 [M], indices into ``weights`` in random order, so that the first rows are a smaller sample. An index is
         repeated only if its pixel has more than 1 / M of the total weight.
     """
-    whole = (weights * WEIGHT_STEPS).long()  # sums of integers are equal on all devices
-    if not (total := int(whole.sum())):
+    whole, (total, least) = _whole(weights), known or total_and_least(weights).tolist()
+    if not total:
         return whole[:0]
-    rows = min(limit, -(-total // int(whole.masked_fill(whole == 0, total).min())))
+    rows = min(limit, -(-total // least))
     random = np.random.default_rng([seed, *pair])
     order = _in_steps(order, random)
     marks = ((random.permutation(rows) + random.random()) * (total / rows)).astype(np.int64).clip(max=total - 1)
-    chosen = torch.searchsorted(whole[order].cumsum(0), torch.from_numpy(marks).to(weights.device), right=True)
+    chosen = torch.searchsorted(whole[order].cumsum(0), upload(marks, weights.device), right=True)
     return order[chosen]
 
 

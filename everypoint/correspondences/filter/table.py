@@ -13,11 +13,12 @@ from torch import Tensor
 from everypoint.base.artifacts.flows import NOT_REPRESENTABLE
 from everypoint.base.artifacts.matches import CYCLE, OCCLUDED, Matches, to_fixed
 from everypoint.base.host.progress import Progress
+from everypoint.base.numerics.transfers import download, upload
 from everypoint.config.matches import MatchOptions
 from everypoint.correspondences.filter.appearance import similarity
 from everypoint.correspondences.filter.chain import chained_pairs
 from everypoint.correspondences.filter.filter import score
-from everypoint.correspondences.filter.reservoir import count_weights, draw, rows_per_pair, shuffled
+from everypoint.correspondences.filter.reservoir import count_weights, draw, rows_per_pair, shuffled, total_and_least
 from everypoint.correspondences.filter.rows import PairRows, grouped
 from everypoint.correspondences.filter.video import MatchVideo
 from everypoint.correspondences.flow.on_device import decoded, encoded
@@ -28,14 +29,20 @@ CHAINED_TRUST = 0.5  # score of a chained match before appearance, as its error 
 
 
 class _PairMask(NamedTuple):
-    """The valid pixels of an ordered pair, on the device, and the number of pixels in each class."""
+    """The valid pixels of an ordered pair, on the device."""
 
     valid: Tensor  # bool [H * W]
+    counts: Tensor  # int64 [4], those of :class:`_PairCounts`
+    flow: Tensor | None = None  # int16 [H * W, 2], the encoded flow of a chained pair
+
+
+class _PairCounts(NamedTuple):
+    """The number of a pair's pixels in each class."""
+
     cycle: int
     occluded: int
     vetoed: int
-    chained: int = 0  # how many of those in ``cycle`` come from the chain
-    flow: Tensor | None = None  # int16 [H * W, 2], the encoded flow of a chained pair
+    chained: int  # how many of those in ``cycle`` come from the chain
 
 
 def build_matches(
@@ -64,40 +71,46 @@ def build_matches(
     total = sum(map(len, pairs.values()))
     limit = rows_per_pair(options, total, taken)
     order = shuffled(len(video.pixels), seed, video.pixels.device)
-    masks: dict[tuple[int, int], _PairMask] = {}
+    counts: dict[tuple[int, int], _PairCounts] = {}
     rows: dict[tuple[int, int], list[PairRows]] = {}
     with Progress(total, "matches", unit="pairs", logger=logger) as progress:
         for i, targets in pairs.items():
-            for j, mask, chosen in _source_rows(video, i, targets, order, seed, limit):
-                masks[i, j] = mask._replace(valid=torch.empty(0), flow=None)  # only its counts
+            for j, classes, chosen in _source_rows(video, i, targets, order, seed, limit):
+                counts[i, j] = classes
                 rows[i, j] = [chosen]
                 progress.advance()
     if frames is None:
         frames = 1 + max((max(pair) for pair in known), default=0)
-    matches = grouped(rows, {pair: mask.cycle + mask.occluded for pair, mask in masks.items()}, store.size, frames)
-    report = statistics(masks, matches, len(known) - len(masks), options)
+    matches = grouped(rows, {pair: of.cycle + of.occluded for pair, of in counts.items()}, store.size, frames)
+    report = statistics(counts, matches, len(known) - len(counts), options)
     return matches, report | {"per_pair": limit, "depth_kept": None if depth_mask is None else float(depth_mask.mean())}
 
 
 def _source_rows(
     video: MatchVideo, i: int, targets: list[int], order: Tensor, seed: int, limit: int
-) -> Iterator[tuple[int, _PairMask, PairRows]]:
-    """Filter all pairs of source frame i, then choose the rows of each."""
+) -> Iterator[tuple[int, _PairCounts, PairRows]]:
+    """Filter all pairs of source frame i, then choose the rows of each. The host waits for their counts and rows."""
+    if not targets:
+        return
     masks = dict((_chained_masks if video.options.chain else _direct_masks)(video, i, targets))
-    counts = torch.zeros_like(order, dtype=torch.int32)
+    uses = torch.zeros_like(order, dtype=torch.int32)
     for mask in masks.values():
-        counts += mask.valid
-    by_count = count_weights(np.arange(len(targets) + 1))  # as OmniMotion: pixels that few pairs have come first
-    weights = torch.from_numpy(by_count).float().to(order.device)[counts]
-    for j in targets:
+        uses += mask.valid
+    by_uses = count_weights(np.arange(len(targets) + 1))  # as OmniMotion: pixels that few pairs have come first
+    weights = upload(by_uses.astype(np.float32), order.device)[uses]
+    numbers = [torch.cat([total_and_least(weights * masks[j].valid), masks[j].counts]) for j in targets]
+    counts, tables = [], []
+    for j, (total, least, *classes) in zip(targets, torch.stack(numbers).tolist(), strict=True):
         mask = masks.pop(j)
-        chosen = draw(weights * mask.valid, order, limit, seed, (i, j))
-        yield j, mask, _rows(video, i, j, chosen, None if mask.flow is None else mask.flow[chosen])
+        chosen = draw(weights * mask.valid, order, limit, seed, (i, j), known=(total, least))
+        counts.append(_PairCounts(*classes))
+        tables.append(_rows(video, i, j, chosen, None if mask.flow is None else mask.flow[chosen]))
+    yield from zip(targets, counts, (_stored(table, video.store.size) for table in download(tables)), strict=True)
 
 
-def _counts(*flags: Tensor) -> list[int]:
-    """The number of set flags in each mask, with one wait for the device."""
-    return torch.stack([mask.count_nonzero() for mask in flags]).tolist()
+def _counts(*flags: Tensor) -> Tensor:
+    """The number of set flags in each mask."""
+    return torch.stack([mask.count_nonzero() for mask in flags])
 
 
 def _direct_masks(video: MatchVideo, i: int, targets: Sequence[int]) -> Iterator[tuple[int, _PairMask]]:
@@ -105,7 +118,7 @@ def _direct_masks(video: MatchVideo, i: int, targets: Sequence[int]) -> Iterator
     for j in targets:
         classes = video.classes(i, j)
         cycle, occluded = classes.cycle & kept, classes.occluded & kept
-        yield j, _PairMask(cycle | occluded, *_counts(cycle, occluded, classes.vetoed))
+        yield j, _PairMask(cycle | occluded, _counts(cycle, occluded, classes.vetoed, torch.zeros_like(cycle)))
 
 
 def _chained_masks(video: MatchVideo, i: int, targets: Sequence[int]) -> Iterator[tuple[int, _PairMask]]:
@@ -114,13 +127,14 @@ def _chained_masks(video: MatchVideo, i: int, targets: Sequence[int]) -> Iterato
         flow = encoded(pair.flow)  # int16, as on disk; flows it cannot represent are no matches
         usable = kept & (torch.minimum(*flow.unbind(-1)) != int(NOT_REPRESENTABLE))
         cycle, occluded = pair.cycle & usable, pair.occluded & usable
-        yield j, _PairMask(cycle | occluded, *_counts(cycle, occluded, pair.vetoed, cycle & ~pair.direct), flow)
+        yield j, _PairMask(cycle | occluded, _counts(cycle, occluded, pair.vetoed, cycle & ~pair.direct), flow)
 
 
-def _rows(video: MatchVideo, i: int, j: int, chosen: Tensor, chained: Tensor | None) -> PairRows:
+def _rows(video: MatchVideo, i: int, j: int, chosen: Tensor, chained: Tensor | None) -> Tensor:
     """The matches of chosen valid pixels (flat indices [N]) of a pair; ``chained`` are their summed flows int16 [N, 2].
 
-    Pixels with a reliable direct flow use that flow and its score. The others use the chain.
+    Pixels with a reliable direct flow use that flow and its score. The others use the chain. The result is float32
+    [N, 6]: the point, its target, the flags and the score.
     """
     points, classes = video.pixels[chosen], video.classes(i, j, chosen, for_score=True)
     target, trust = classes.target, score(classes, video.options)
@@ -132,17 +146,17 @@ def _rows(video: MatchVideo, i: int, j: int, chosen: Tensor, chained: Tensor | N
         first, second = video.map(i), video.map(j)
         alike = 1.0 if first is None else similarity(first, points, second, summed).clamp(0, 1)
         trust = torch.where(other, CHAINED_TRUST * alike, trust)
-    size = video.store.size
-    return PairRows(
-        to_fixed(points.cpu().numpy(), size),
-        to_fixed(target.cpu().numpy(), size),
-        flags.to(torch.uint8).cpu().numpy(),
-        trust.to(torch.float16).cpu().numpy(),
-    )
+    return torch.column_stack([points, target, flags, trust])
+
+
+def _stored(table: np.ndarray, size: tuple[int, int]) -> PairRows:
+    """The result of :func:`_rows` in the types of the file."""
+    points, target, flags, trust = table[:, :2], table[:, 2:4], table[:, 4], table[:, 5]
+    return PairRows(to_fixed(points, size), to_fixed(target, size), flags.astype(np.uint8), trust.astype(np.float16))
 
 
 def statistics(
-    pairs: dict[tuple[int, int], _PairMask], matches: Matches, unchecked: int, options: MatchOptions
+    pairs: dict[tuple[int, int], _PairCounts], matches: Matches, unchecked: int, options: MatchOptions
 ) -> dict[str, Any]:
     """Statistics of the filter for ``filter.json``: shares of all pixels by gap, counts per pair, rows and options.
 
@@ -150,11 +164,11 @@ def statistics(
     ``chained`` is the part of ``cycle`` that comes from the chain.
     """
     pixels = matches.size[0] * matches.size[1]
-    by_gap: dict[int, list[_PairMask]] = {}
+    by_gap: dict[int, list[_PairCounts]] = {}
     for (i, j), mask in pairs.items():
         by_gap.setdefault(abs(i - j), []).append(mask)
 
-    def shares(masks: list[_PairMask]) -> dict[str, Any]:
+    def shares(masks: list[_PairCounts]) -> dict[str, Any]:
         fields = {"cycle": "cycle", "occluded": "occluded", "appearance_vetoed": "vetoed", "chained": "chained"}
         total = pixels * max(len(masks), 1)
         share = {key: sum(getattr(mask, field) for mask in masks) / total for key, field in fields.items()}

@@ -7,18 +7,20 @@ from collections.abc import Callable
 
 import numpy as np
 import torch
+from cachetools import LRUCache
 from torch import Tensor
 
 from everypoint.base.artifacts.flows import FlowStore
-from everypoint.base.numerics.transfers import upload
+from everypoint.base.numerics.transfers import free_bytes, upload
 from everypoint.config.matches import MatchOptions
 from everypoint.correspondences.filter.appearance import FeatureMap
 from everypoint.correspondences.filter.filter import PairFlows, PointClasses, classify
 from everypoint.correspondences.flow.on_device import decoded
-from everypoint.geometry import pixel_grid
+from everypoint.geometry import pixel_grid, xy_like
 
 FEATURE_MAPS = 16  # frames whose features are kept as float32 rows
 GPU_MAPS_BYTES = 2**30  # a GPU keeps more, since every source frame reads all of them
+GPU_CACHE_SHARE = 0.4  # of a GPU's free memory, for flows and frames
 
 
 def feature_maps(
@@ -38,7 +40,8 @@ def feature_maps(
 
 
 class MatchVideo:
-    """The flows of one video, and the data to filter them. Only a few feature maps and small masks stay in memory.
+    """The flows of one video, and the data to filter them. A CPU keeps only a few feature maps and small masks in
+    memory. A GPU also keeps the flows and frames that it has used last, so that each is uploaded about once.
 
     Args:
         store: the flows.
@@ -63,6 +66,8 @@ class MatchVideo:
         self._device = torch.device(device)
         self._maps = None if features is None else feature_maps(features, store.size, device)
         self._adjacent: dict[tuple[int, int], Tensor] = {}
+        room = GPU_CACHE_SHARE * free_bytes(self._device) if self._device.type == "cuda" else 0
+        self._uploaded = LRUCache[tuple[int, ...], Tensor](room, getsizeof=lambda tensor: tensor.nbytes)
         self.pixels = pixel_grid(*store.size, device=self._device).reshape(-1, 2)  # [H * W, 2]
 
     def classes(self, i: int, j: int, chosen: Tensor | None = None, *, for_score: bool = False) -> PointClasses:
@@ -75,7 +80,15 @@ class MatchVideo:
 
     def flow(self, i: int, j: int) -> Tensor:
         """The flow of a pair as a field [2, H, W]."""
-        return self.field(np.array(self.store.encoded(i, j)))
+        return self._cached((i, j), lambda: self.field(np.array(self.store.encoded(i, j))))
+
+    def _cached(self, key: tuple[int, ...], load: Callable[[], Tensor]) -> Tensor:
+        if key in self._uploaded:
+            return self._uploaded[key]
+        tensor = load()
+        if tensor.nbytes <= self._uploaded.maxsize:
+            self._uploaded[key] = tensor
+        return tensor
 
     def field(self, stored: np.ndarray) -> Tensor:
         """An encoded flow int16 [H, W, 2] as a field [2, H, W] on the device."""
@@ -93,16 +106,15 @@ class MatchVideo:
             return torch.ones(len(self.pixels), dtype=torch.bool, device=self._device)
         h, w = self.depth_mask.shape[1:]
         height, width = self.store.size
-        cells = self.pixels.new_tensor([w / width, h / height])
+        cells = xy_like(self.pixels, w / width, h / height)
         x, y = ((self.pixels + 0.5) * cells).long().unbind(-1)
-        mask = torch.from_numpy(np.array(self.depth_mask[i])).to(self._device)
+        mask = upload(np.array(self.depth_mask[i]), self._device)
         return mask[y.clamp(max=h - 1), x.clamp(max=w - 1)]
 
     def image(self, frame: int) -> Tensor:
         """Colours of a frame, float32 [3, H, W] in 0..1."""
-        return (
-            torch.tensor(np.ascontiguousarray(self._images[frame]), device=self._device).permute(2, 0, 1).float() / 255
-        )
+        colours = self._cached((frame,), lambda: upload(np.array(self._images[frame]), self._device))
+        return colours.permute(2, 0, 1).float() / 255
 
     def map(self, frame: int) -> FeatureMap | None:
         """The features of a frame; None if there are none."""

@@ -12,16 +12,16 @@ from typing import NamedTuple
 
 import numpy as np
 import torch
-import torch.nn.functional as F
 from torch import Tensor, nn
 
 from everypoint.base.numerics import bilinear
-from everypoint.base.numerics.reproducible import linear, one_thread
 from everypoint.config.models import Cadex, Planes
 from everypoint.motion.cadex.features import FractionGrid, Plane, TimeGrid
 from everypoint.motion.cadex.monotone import PARAMETERS, piecewise_linear
 from everypoint.motion.layers.couplings import Chain, has_compiled_loops
-from everypoint.motion.layers.linear import DrawnLinear
+from everypoint.motion.layers.grids import rectified_sum
+from everypoint.motion.layers.linear import DrawnLinear, Layer, perceptron
+from everypoint.motion.layers.operations import operation
 
 PER_FRAME = {"factors": (2.5, 7.5, 20), "scale": 0.1}  # time grids that tell all frames apart from the first step on
 GUARD = 1e-3  # least spacing of the knots, and half of the least outer slope
@@ -92,6 +92,7 @@ class Bijection(Chain):
             for _ in range(options.blocks)
         )
 
+    @operation
     def frame_parts(self) -> Parts:
         """Weights of all blocks, which are the same for all points; computed once per step."""
         time = self.time()
@@ -100,16 +101,21 @@ class Bijection(Chain):
     def couple(self, block: int, value: Tensor, kept: Tensor, frame: Tensor, parts: Parts, inverse: bool) -> Tensor:
         """See :meth:`Chain.couple`."""
         at_once = POINTS_AT_ONCE if value.device.type == "cpu" else max(len(value), 1)
-        moved = []
+        table, *network = parts[block]
+        layers, moved = [Layer(*network[:2]), Layer(*network[2:])], []
         for values, others, frames in zip(value.split(at_once), kept.split(at_once), frame.split(at_once), strict=True):
-            share = self._shares(parts[block], others, frames).to(value.dtype)
-            moved.append(piecewise_linear(values, share, self.guard, inverse=inverse))
-        return torch.cat(moved)
+            rows, weights = self._look_ups(others, frames, table.dtype)
+            raw = perceptron(rectified_sum(table, rows, weights, SLOPE), layers, SLOPE)
+            moved.append(self._moved(values, raw, inverse))
+        return torch.cat(moved) if len(moved) > 1 else moved[0]
 
-    def _shares(self, block: BlockWeights, kept: Tensor, frame: Tensor) -> Tensor:
-        """The sigmoids [10, N] of a coupling's raw parameters, from the kept coordinates [N, 2] of frames [N]."""
-        a, b = kept.to(block.table.dtype).tanh().unbind(1)
-        rows, weights, first = list[Tensor](), list[Tensor](), 0
+    @operation
+    def _look_ups(self, kept: Tensor, frame: Tensor, dtype: torch.dtype) -> tuple[Tensor, Tensor]:
+        """The rows [K, N] of a block's table for the kept coordinates [N, 2] of frames [N], and their weights."""
+        a, b = kept.to(dtype).tanh().unbind(1)
+        rows: list[Tensor] = []
+        weights: list[Tensor] = []
+        first = 0
         for size in self.resolutions:
             half = (size - 1) / 2
             corners, across, down = bilinear.tensor_corners((b + 1) * half, (a + 1) * half, size, size)
@@ -117,14 +123,13 @@ class Bijection(Chain):
             rows += (first + corners).unbind()
             weights += [1 - down - top_right, top_right, down - low_right, low_right]
             first += size * size
-        bags, bag_weights = torch.stack([*rows, first + frame]).T, torch.stack([*weights, torch.ones_like(a)]).T
-        hidden = F.leaky_relu_(F.embedding_bag(bags, block.table, mode="sum", per_sample_weights=bag_weights), SLOPE)
-        second = F.leaky_relu_(linear(hidden, block.middle, block.middle_bias), SLOPE)
-        last = functools.partial(torch.addmm, block.last_bias[:, None], block.last, second.T)
-        if torch.is_grad_enabled():
-            return last().sigmoid_()
-        with one_thread(second):  # as in a fit, since the last bit of this thin product depends on the threads
-            return last().sigmoid_()
+        return torch.stack([*rows, first + frame]), torch.stack([*weights, torch.ones_like(a)])
+
+    @operation
+    def _moved(self, value: Tensor, raw: Tensor, inverse: bool) -> Tensor:
+        """A coordinate [N] after the monotone function with these raw parameters [N, 10], or after its inverse."""
+        share = raw.T.contiguous().sigmoid().to(value.dtype)
+        return piecewise_linear(value, share, self.guard, inverse=inverse)
 
 
 class CadexBijection(Bijection):

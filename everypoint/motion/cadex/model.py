@@ -18,6 +18,7 @@ from torch import Tensor, nn
 from everypoint.config.models import Cadex
 from everypoint.geometry import cell_centres, nearest_cells
 from everypoint.motion.cadex.bijection import CadexBijection, Parts
+from everypoint.motion.layers.operations import operation
 from everypoint.motion.model import Anchor, Transported, VideoModel
 
 BOX = 0.8  # half-width of the scene box, as a share of the distance from the median to the nearer end
@@ -69,10 +70,12 @@ class CadexModel(VideoModel):
     def depth_range(self) -> tuple[float, float]:
         return float(self.box_centre[2] - self.box_half[2]), float(self.box_centre[2] + self.box_half[2])
 
+    @operation
     def lift(self, xy: Tensor, depth: Tensor) -> Tensor:
         """Points [N, 3] in the scene box (float64) of index points [N, 2] with depths [N]."""
         return (self.camera.lift(xy.double(), depth.double()) - self.box_centre) / self.box_half
 
+    @operation
     def project(self, points: Tensor, like: Tensor) -> Transported:
         """Index points and depths of points [N, 3] in the scene box, in the type of ``like``."""
         local = points * self.box_half + self.box_centre

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import NamedTuple
 
 import numpy as np
@@ -14,9 +13,9 @@ from everypoint.config.models import CadexLosses
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.geometry import inside_index
 from everypoint.motion.cadex import losses
-from everypoint.motion.cadex.bijection import Parts
 from everypoint.motion.cadex.model import CadexModel
 from everypoint.motion.cadex.sampler import CadexSampler
+from everypoint.motion.layers.operations import operation
 from everypoint.motion.model import Transported
 from everypoint.motion.omnimotion.schedules import (
     flow_difference,
@@ -34,6 +33,7 @@ SPIKE = 3.0  # largest norm of the bijection's gradient, over its usual norm
 LONG_CUT = 2.0  # from step 2,000 on, long-range matches off by more than this many medians do not count
 CADEX_STEPS = 22_000
 LONG_DEPTH, LONG_DEPTH_PRIOR, LONG_DEPTH_SLOPE = 100, 10, 100  # relative to the weight of all long-range terms
+Terms = dict[str, Tensor]
 
 
 class Given(NamedTuple):
@@ -41,6 +41,13 @@ class Given(NamedTuple):
 
     batch: Batch
     long: Batch | None  # long-range matches
+
+
+class _Depths(NamedTuple):
+    """Depths [2, 3, N] of matches in frame i and in frame j: of their cells, and of the left and upper neighbours."""
+
+    stored: Tensor
+    prior: Tensor
 
 
 class _Ends(NamedTuple):
@@ -84,60 +91,66 @@ class CadexTrainer(Trainer):
 
     def losses(self, given: Given, plan: StepSettings) -> tuple[dict[str, Tensor], None]:
         """Weighted loss terms (scalars) of dense and long-range matches; errors are not noted."""
-        weights, parts = plan.weights, self.model.frame_parameters()
-        terms = self._dense_terms(given.batch, weights, parts)
-        if given.long is not None and "long_range" in weights:
-            terms |= self._long_terms(given.long, weights, parts, cut=plan.flags[0])
-        return self.weighted(terms, weights), None
+        long = given.long if "long_range" in plan.weights else None
+        batch = given.batch if long is None else Batch(*map(torch.cat, zip(*given, strict=True)))  # one pass for both
+        depths = self._depths(batch)
+        moved = self.model.carry(batch.xy_i, depths.stored[0, 0], batch.i, batch.j, self.model.frame_parameters())
+        kept = None if long is None else torch.ones_like(long.occluded)
+        if long is not None and plan.flags[0]:
+            kept = losses.within_medians(moved.xy[-len(long.rows) :], long.xy_j, LONG_CUT)
+        return self.weighted(self._terms(given, moved, depths, kept), plan.weights), None
+
+    @operation
+    def _terms(self, given: Given, moved: Transported, depths: _Depths, kept: Tensor | None) -> Terms:
+        """All terms before their weights. The long-range matches come last, and count where they are ``kept``."""
+        dense = len(given.batch.rows)
+        terms = self._dense_terms(given.batch, _ends(moved, depths, slice(dense)))
+        if given.long is not None and kept is not None:
+            terms |= _long_terms(given.long, _ends(moved, depths, slice(dense, None)), kept)
+        return terms
 
     def clip(self) -> None:
         """Limit the norm of the depth maps' gradient, as published, and rare spikes of the bijection's."""
         self.optimizer.clip_spike(self.optimizer.groups[0], SPIKE)
         torch.nn.utils.clip_grad_norm_(self.model.depth.parameters(), DEPTH_CLIP)
 
-    def _dense_terms(self, batch: Batch, weights: Mapping[str, float | Tensor], parts: Parts) -> dict[str, Tensor]:
-        ends, size = self._ends(batch, parts), self.model.frame_size
-        matched = ends.moved.xy, batch.xy_j, batch.omega
-        inside = inside_index(ends.moved.xy, *size) & (ends.moved.z.abs() >= self.model.options.losses.least_depth)
-        terms = {"flow": losses.flow(*matched, inside)}
-        if "flow_difference" in weights:
-            shape = self.sampler.options.pairs, self.sampler.options.points
-            xy, target, omega, counts = (values.unflatten(0, shape) for values in (*matched, inside))
-            terms["flow_difference"] = losses.flow_difference(xy, target, omega, counts)
-        return terms | self._depth_terms(ends, weights, "", ~batch.occluded, ~batch.occluded, inside)
+    def _dense_terms(self, batch: Batch, ends: _Ends) -> Terms:
+        matched, shape = (ends.moved.xy, batch.xy_j, batch.omega), (self.sampler.options.pairs, -1)
+        inside = inside_index(ends.moved.xy, *self.model.frame_size)
+        inside = inside & (ends.moved.z.abs() >= self.model.options.losses.least_depth)
+        return {
+            "flow": losses.flow(*matched, inside),
+            "flow_difference": losses.flow_difference(*(values.unflatten(0, shape) for values in (*matched, inside))),
+        } | _depth_terms(ends, ~batch.occluded, ~batch.occluded, inside)
 
-    def _long_terms(
-        self, batch: Batch, weights: Mapping[str, float | Tensor], parts: Parts, *, cut: bool
-    ) -> dict[str, Tensor]:
-        ends = self._ends(batch, parts)
-        kept = every = torch.ones_like(batch.occluded)
-        if cut:
-            kept = losses.within_medians(ends.moved.xy, batch.xy_j, LONG_CUT)
-        terms = {"long_range": losses.match_distance(ends.moved.xy, batch.xy_j, kept)}
-        return terms | self._depth_terms(ends, weights, "long_", kept, every, every)
-
-    def _depth_terms(
-        self, ends: _Ends, weights: Mapping, prefix: str, on_map: Tensor, on_prior: Tensor, inside: Tensor
-    ) -> dict[str, Tensor]:
-        """The depth losses. The masks bool [N] select the points for the depth map, the prior and the slopes."""
-        terms = {}
-        if f"{prefix}depth" in weights:
-            terms["depth"] = losses.depth_agreement(ends.moved.z, ends.depth_j, on_map)
-        if f"{prefix}depth_prior" in weights:
-            terms["depth_prior"] = losses.depth_agreement(ends.moved.z, ends.prior_j, on_prior)
-        if f"{prefix}depth_slope" in weights:
-            in_i, in_j = (losses.depth_slopes(ends.slopes[k], ends.prior_slopes[k], inside) for k in (0, 1))
-            terms["depth_slope"] = in_i + in_j
-        return {prefix + name: term for name, term in terms.items()}
-
-    def _ends(self, batch: Batch, parts: Parts) -> _Ends:
-        """Map a batch's points into frames j, and read the depths and their slopes at both ends of each match."""
+    @operation
+    def _depths(self, batch: Batch) -> _Depths:
         depth = self.model.depth
         rows = torch.cat([*depth.cells(batch.xy_i, batch.i), *depth.cells(batch.xy_j, batch.j)])
-        stored, prior = (maps.reshape(-1).index_select(0, rows).reshape(2, 3, -1) for maps in (depth.map, self.prior))
-        slopes = [(values[:, 1:] - values[:, :1]).transpose(1, 2) for values in (stored, prior)]
-        moved = self.model.carry(batch.xy_i, stored[0, 0], batch.i, batch.j, parts)
-        return _Ends(moved, stored[1, 0], prior[1, 0], *slopes)
+        return _Depths(*(maps.reshape(-1).index_select(0, rows).reshape(2, 3, -1) for maps in (depth.map, self.prior)))
+
+
+def _ends(moved: Transported, depths: _Depths, rows: slice) -> _Ends:
+    """The positions, depths and slopes at both ends of some matches."""
+    stored, prior = depths.stored[..., rows], depths.prior[..., rows]
+    slopes = [(values[:, 1:] - values[:, :1]).transpose(1, 2) for values in (stored, prior)]
+    return _Ends(Transported(moved.xy[rows], moved.z[rows]), stored[1, 0], prior[1, 0], *slopes)
+
+
+def _long_terms(batch: Batch, ends: _Ends, kept: Tensor) -> Terms:
+    every = torch.ones_like(kept)
+    terms = {f"long_{name}": term for name, term in _depth_terms(ends, kept, every, every).items()}
+    return {"long_range": losses.match_distance(ends.moved.xy, batch.xy_j, kept)} | terms
+
+
+def _depth_terms(ends: _Ends, on_map: Tensor, on_prior: Tensor, inside: Tensor) -> Terms:
+    """The depth losses. The masks bool [N] select the points for the depth map, the prior and the slopes."""
+    in_i, in_j = (losses.depth_slopes(ends.slopes[k], ends.prior_slopes[k], inside) for k in (0, 1))
+    return {
+        "depth": losses.depth_agreement(ends.moved.z, ends.depth_j, on_map),
+        "depth_prior": losses.depth_agreement(ends.moved.z, ends.prior_j, on_prior),
+        "depth_slope": in_i + in_j,
+    }
 
 
 def long_range(step: int, scale: float = 1.0, weight: float = 1.0) -> float:

@@ -16,6 +16,7 @@ from everypoint.motion.model import Anchor, VideoModel
 
 MEMORY = {"cpu": 2**28, "cuda": 2**32}  # bytes of hidden layers in one pass; see :func:`retried`
 LEAST_MEMORY = 2**24
+DOWNLOADED_POINTS = 2**21  # positions that stay on the device until the host fetches them together
 LAYERS_ALIVE = 8  # hidden layers and what they are made from that exist at the same time
 SIDE, RAY_SIDE = 256, 96  # longer side of a picture; rays cost far more than a look-up
 SAMPLED = 3  # frames that set the range of the pictures
@@ -58,15 +59,14 @@ def model_tracks(model: VideoModel, queries: np.ndarray, frames: range | None = 
     parts, frames = model.frame_parameters(), frames or range(model.frames)
     limit = points_at_once(model, device)
     for rows in batches(len(queries), limit):
-        frame = torch.from_numpy(queries[rows, 0].astype(np.int64)).to(device)
-        xy = torch.from_numpy(queries[rows, 1:].astype(np.float32)).to(device)
-        anchor = model.anchor(xy, frame, parts)
+        frame = upload(queries[rows, 0].astype(np.int64), device)
+        anchor = model.anchor(upload(queries[rows, 1:].astype(np.float32), device), frame, parts)
         together = min(model.frames_at_once, limit // len(frame))
-        for start in frames[::together]:
-            targets = range(start, min(start + together, frames.stop))
-            position, confidence = _in_frames(model, anchor, targets, parts)
-            out.tracks[targets.start : targets.stop, rows] = position
-            out.confidence[targets.start : targets.stop, rows] = confidence
+        for span in _spans(frames, max(together, DOWNLOADED_POINTS // len(frame) // together * together)):
+            passes = [_in_frames(model, anchor, targets, parts) for targets in _spans(span, together)]
+            found = torch.cat(passes).cpu().numpy()
+            out.tracks[span.start : span.stop, rows] = found[..., :2]
+            out.confidence[span.start : span.stop, rows] = found[..., 2]
     inside = inside_index(out.tracks, *model.frame_size)
     out.visible[:] = (out.confidence >= 0.5) & inside
     out.confidence[:] *= model.discount(out.visible, inside)
@@ -75,14 +75,19 @@ def model_tracks(model: VideoModel, queries: np.ndarray, frames: range | None = 
     return out
 
 
-def _in_frames(model: VideoModel, anchor: Anchor, targets: range, parts: object) -> tuple[np.ndarray, np.ndarray]:
-    """Positions [F, N, 2] and confidences [F, N] of N anchors in F frames, in one pass."""
+def _spans(frames: range, length: int) -> list[range]:
+    """Successive frames in ranges of at most ``length``."""
+    return [frames[first : first + length] for first in range(0, len(frames), length)]
+
+
+def _in_frames(model: VideoModel, anchor: Anchor, targets: range, parts: object) -> torch.Tensor:
+    """The x, y and confidence [F, N, 3] of N anchors in F frames, in one pass."""
     count = len(anchor.points)
     frame = torch.arange(targets.start, targets.stop, device=anchor.points.device).repeat_interleave(count)
     copies = type(anchor)(*(values.repeat(len(targets), *[1] * (values.dim() - 1)) for values in anchor))
     there = model.place(copies, frame, parts)
     confidence = model.seen(copies, there, frame, parts)
-    return there.xy.reshape(len(targets), count, 2).cpu().numpy(), confidence.reshape(len(targets), count).cpu().numpy()
+    return torch.column_stack([there.xy, confidence]).reshape(len(targets), count, 3)
 
 
 @retried

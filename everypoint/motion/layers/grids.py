@@ -8,6 +8,7 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from everypoint.base.numerics import bilinear
+from everypoint.motion.layers.operations import operation
 
 OCCLUSION_DEPTH = 0.1  # normalised depth; points farther behind a frame's depth map are hidden
 ROBUST_RANGE = (0.01, 0.99)  # quantiles of a prior that become near and far
@@ -47,6 +48,12 @@ def bilinear_rows(table: Tensor, rows: Tensor, fa: Tensor, fb: Tensor) -> Tensor
     """
     v00, v01, v10, v11 = table.index_select(0, rows.flatten()).unflatten(0, rows.shape).to(fa.dtype)
     return v00.lerp(v01, fb[..., None]).lerp(v10.lerp(v11, fb[..., None]), fa[..., None])
+
+
+@operation
+def rectified_sum(table: Tensor, rows: Tensor, weights: Tensor, slope: float) -> Tensor:
+    """For each of N points, the sum of K ``rows`` [K, N] of a table times ``weights`` [K, N], after a leaky rectifier."""
+    return F.leaky_relu_(F.embedding_bag(rows.T, table, mode="sum", per_sample_weights=weights.T), slope)
 
 
 def normalise_depth(

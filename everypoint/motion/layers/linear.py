@@ -7,7 +7,8 @@ are as precise, and were equal bit for bit for every number of threads. On CUDA 
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
 
 import torch
 import torch.nn.functional as F
@@ -15,8 +16,33 @@ from torch import Tensor, nn
 from torch.autograd.function import once_differentiable
 
 from everypoint.base.numerics.reproducible import fast, product
+from everypoint.motion.layers.operations import operation
 
 ROWS_AT_ONCE = 2048  # rows of a hidden layer that fit a processor's cache: 2 MiB with 256 columns
+
+
+class Layer(NamedTuple):
+    """The parameters of a linear layer."""
+
+    weight: Tensor  # [outputs, inputs]
+    bias: Tensor | None  # [outputs]
+
+
+@operation
+def perceptron(x: Tensor, layers: Sequence[Layer], slope: float, part: Tensor | None = None) -> Tensor:
+    """Linear layers with leaky rectifiers between them, applied to ``x`` [..., inputs].
+
+    One layer may have no bias. It gets ``part`` [R, outputs] instead, which all samples of rays [R, K, inputs] share.
+    """
+    for number, (weight, bias) in enumerate(layers, 1):
+        x = dense(x, weight, bias, part if bias is None else None, slope if number < len(layers) else None)
+    return x
+
+
+@operation
+def hidden_layer(x: Tensor, weight: Tensor, bias: Tensor) -> Tensor:
+    """A linear layer without a rectifier, whose result needs no more than 8 significant bits."""
+    return dense(x, weight, bias)
 
 
 def dense(
@@ -119,6 +145,11 @@ class DrawnLinear(nn.Linear):
         with torch.no_grad():
             for parameter in self.parameters():
                 parameter.uniform_(-bound, bound, generator=generator)
+
+    @property
+    def layer(self) -> Layer:
+        """Its parameters, for :func:`perceptron`."""
+        return Layer(self.weight, self.bias)
 
     def reset_parameters(self) -> None:
         """Does nothing, because torch's own draws would change its global generator."""

@@ -22,7 +22,8 @@ from torch import Tensor, nn
 
 from everypoint.config.models import NvpOptions
 from everypoint.motion.layers.couplings import Chain, has_compiled_loops
-from everypoint.motion.layers.linear import DrawnLinear, by_rays, dense
+from everypoint.motion.layers.linear import DrawnLinear, Layer, by_rays, perceptron
+from everypoint.motion.layers.operations import operation
 from everypoint.motion.layers.replaced import PluginEncoding, plugin_network
 from everypoint.motion.omnimotion.hashgrid import HashNet
 from everypoint.motion.omnimotion.networks import GaborNet, Periodic
@@ -40,6 +41,15 @@ def bounded(value: Tensor, limit: float) -> Tensor:
     """``value`` itself where |value| <= limit, beyond that it levels off smoothly at +-2 limit."""
     inner = value.clamp(-limit, limit)
     return inner + limit * ((value - inner) / limit).tanh()
+
+
+@operation
+def affine_coupling(value: Tensor, numbers: Tensor, inverse: bool) -> Tensor:
+    """(v - t) / e^s of a coordinate v [...], or the inverse v e^s + t, from a conditioner's (s, t) [..., 2]."""
+    log_scale, shift = numbers.unbind(-1)
+    scale = log_scale.clamp(-LOG_SCALE_LIMIT, LOG_SCALE_LIMIT).exp().double()  # equal in both directions
+    shift = bounded(shift, SHIFT_LIMIT).double()
+    return value * scale + shift if inverse else (value - shift) / scale
 
 
 class FrameParts(NamedTuple):
@@ -83,8 +93,9 @@ class Conditioner(nn.Module):
 
     def forward(self, kept: Tensor, part: Tensor) -> Tensor:
         """(s, t) [R, K, 2] from kept coordinates [R, K, 2] and each ray's frame part [R, hidden]."""
-        first = self.first.weight[:, self.code_features :].contiguous()
-        return by_rays(lambda *piece: self._network(*piece, first), kept, part)
+        first = Layer(self.first.weight[:, self.code_features :], None)
+        layers = [self.point.layer, first, *(linear.layer for linear in self.middle), self.last.layer]
+        return by_rays(lambda kept, part: perceptron(self.encode(kept), layers, SLOPE, part), kept, part)
 
     def weights(self, parts: Tensor) -> list[Tensor]:
         """Its share of :class:`everypoint.motion.omnimotion.loops.Weights`, with all frames' parts [T, hidden]."""
@@ -97,13 +108,6 @@ class Conditioner(nn.Module):
             self.last.weight,
             self.last.bias,
         ]
-
-    def _network(self, kept: Tensor, part: Tensor, first: Tensor) -> Tensor:
-        hidden = dense(self.encode(kept), self.point.weight, self.point.bias, slope=SLOPE)
-        hidden = dense(hidden, first, part=part, slope=SLOPE)
-        for layer in self.middle:
-            hidden = dense(hidden, layer.weight, layer.bias, slope=SLOPE)
-        return dense(hidden, self.last.weight, self.last.bias)
 
 
 class PluginConditioner(nn.Module):
@@ -144,14 +148,8 @@ class PlanarAffine(nn.Module):
 
     def forward(self, z: Tensor, part: Tensor) -> Tensor:
         """(theta, a, tx, b, ty) [R, K, 5] from depths [R, K] and each ray's frame part [R, 256]."""
-        first = self.first.weight[:, 1:].contiguous()
-        return by_rays(lambda *piece: self._network(*piece, first), z[..., None], part)
-
-    def _network(self, z: Tensor, part: Tensor, first: Tensor) -> Tensor:
-        hidden = dense(self.encode(z), first, part=part, slope=0.0)
-        for layer in self.middle:
-            hidden = dense(hidden, layer.weight, layer.bias, slope=0.0)
-        return dense(hidden, self.last.weight, self.last.bias)
+        layers = [Layer(self.first.weight[:, 1:], None), *(linear.layer for linear in self.middle), self.last.layer]
+        return by_rays(lambda z, part: perceptron(self.encode(z), layers, 0.0, part), z[..., None], part)
 
 
 def planar_map(x: Tensor, y: Tensor, theta: Tensor, numbers: Iterable[Tensor], inverse: bool) -> tuple[Tensor, Tensor]:
@@ -162,6 +160,14 @@ def planar_map(x: Tensor, y: Tensor, theta: Tensor, numbers: Iterable[Tensor], i
         x, y = (x - tx) / scale_x, (y - ty) / scale_y
         return cos * x + sin * y, cos * y - sin * x
     return (cos * x - sin * y) * scale_x + tx, (sin * x + cos * y) * scale_y + ty
+
+
+@operation
+def bounded_planar_map(x: Tensor, y: Tensor, numbers: Tensor, inverse: bool) -> tuple[Tensor, Tensor]:
+    """:func:`planar_map` by the network's (theta, a, tx, b, ty) [..., 5], with limited zooms and shifts."""
+    theta, a, tx, b, ty = numbers.unbind(-1)
+    scales = [bounded(value, ZOOM_LIMIT).exp() for value in (a, b)]
+    return planar_map(x, y, theta, [*scales, bounded(tx, SHIFT_LIMIT), bounded(ty, SHIFT_LIMIT)], inverse)
 
 
 class NvpBijection(Chain):
@@ -237,6 +243,7 @@ class NvpBijection(Chain):
         super()._load_from_state_dict(state_dict, prefix, *args)
         self._set_frozen(bool(self.is_frozen))
 
+    @operation
     def frame_parts(self) -> FrameParts:
         """Values that depend only on the frame; computed once per step."""
         codes = self.codes()
@@ -246,12 +253,9 @@ class NvpBijection(Chain):
     def couple(
         self, block: int, value: Tensor, kept: Tensor, frame: Tensor, parts: FrameParts, inverse: bool
     ) -> Tensor:
-        """Change a coordinate v depending on the others: (v - t) / e^s, or the inverse v e^s + t."""
+        """Change a coordinate depending on the others."""
         part = parts.blocks[block].index_select(0, frame)
-        log_scale, shift = self.conditioners[block](kept.to(part.dtype), part).unbind(-1)
-        scale = log_scale.clamp(-LOG_SCALE_LIMIT, LOG_SCALE_LIMIT).exp().double()  # equal in both directions
-        shift = bounded(shift, SHIFT_LIMIT).double()
-        return value * scale + shift if inverse else (value - shift) / scale
+        return affine_coupling(value, self.conditioners[block](kept.to(part.dtype), part), inverse)
 
     def carry(self, points: Tensor, i: Tensor, j: Tensor, parts: FrameParts) -> Tensor:
         """Local points [R, K, 3] of frames i [R] -> local points of frames j [R]."""
@@ -283,6 +287,4 @@ class NvpBijection(Chain):
         if self.affine is None:
             return x, y
         part = parts.affine.index_select(0, frame)
-        theta, a, tx, b, ty = self.affine(z.to(part.dtype), part).unbind(-1)
-        scales = [bounded(value, ZOOM_LIMIT).exp() for value in (a, b)]
-        return planar_map(x, y, theta, [*scales, bounded(tx, SHIFT_LIMIT), bounded(ty, SHIFT_LIMIT)], inverse)
+        return bounded_planar_map(x, y, self.affine(z.to(part.dtype), part), inverse)

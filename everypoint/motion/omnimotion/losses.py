@@ -21,11 +21,13 @@ import torch
 from torch import Tensor
 
 from everypoint.geometry import inside_index
+from everypoint.motion.layers.operations import operation
 from everypoint.motion.layers.reductions import robust_distance, trimmed_differences, trimmed_mean
 
 ACCELERATION_SHARE = 0.25  # of the points of each pair, the first ones
 
 
+@operation
 def flow(
     predicted: Tensor,
     target: Tensor,
@@ -52,6 +54,7 @@ def robust_flow(predicted: Tensor, target: Tensor, omega: Tensor, scale: float) 
     return robust_distance(predicted, target, omega, scale)
 
 
+@operation
 def photometric(rendered: Tensor, truth: Tensor, inside: Tensor) -> Tensor:
     """The sum of :func:`colour` and :func:`colour_difference`."""
     return colour(rendered, truth, inside) + colour_difference(rendered, truth, inside)
@@ -69,6 +72,7 @@ def colour_difference(rendered: Tensor, truth: Tensor, inside: Tensor) -> Tensor
     return trimmed_mean(residual, inside[:, 1:] & inside[:, :-1])
 
 
+@operation
 def flow_difference(predicted: Tensor, target: Tensor, omega: Tensor, counts: Tensor | None = None) -> Tensor:
     """Consecutive differences of predictions against those of their matches [B, P, 2], px.
 
@@ -78,11 +82,13 @@ def flow_difference(predicted: Tensor, target: Tensor, omega: Tensor, counts: Te
     return trimmed_differences(predicted - target, omega, counts)
 
 
+@operation
 def depth_range(z: Tensor, near: float = 0.0, far: float = 2.0) -> Tensor:
     """Mean squared violation of [near, far] by the depths of all mapped samples."""
     return (torch.relu(near - z) + torch.relu(z - far)).square().mean()  # never both
 
 
+@operation
 def distortion(weights: Tensor, depths: Tensor) -> Tensor:
     """Spread of the weights along each ray (mip-NeRF 360, equation 15), mean over rays.
 
@@ -104,6 +110,7 @@ def distortion(weights: Tensor, depths: Tensor) -> Tensor:
     return (spread + own).mean()
 
 
+@operation
 def acceleration(before: Tensor, here: Tensor, after: Tensor, neighbours: Tensor) -> Tensor:
     """|(x - x_before) - (x_after - x)| of samples [R, K, 3] carried into the frames before and after, local units.
 

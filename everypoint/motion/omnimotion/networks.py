@@ -10,7 +10,9 @@ import math
 import torch
 from torch import Tensor, nn
 
-from everypoint.motion.layers.linear import DrawnLinear, dense
+from everypoint.motion.layers.gabor import Gabor, gabor_filter
+from everypoint.motion.layers.linear import DrawnLinear, hidden_layer, perceptron
+from everypoint.motion.layers.operations import operation
 
 FREQUENCY_SCALE = 256.0
 ENCODED_SCALE = 4.0  # the same for periodically encoded inputs
@@ -44,15 +46,9 @@ class GaborFilter(nn.Module):
         self.mu = nn.Parameter(_uniform((outputs, inputs), 1.0, generator))
         self.gamma = nn.Parameter(gamma * wider)
 
-    def forward(self, x: Tensor, square: Tensor) -> Tensor:
-        """Filter values [..., outputs] at ``x`` [..., inputs]; ``square`` [..., inputs + 1] is (x, |x|^2).
-
-        The exponent is linear in (x, |x|^2), so one matrix product computes it.
-        """
-        gamma = self.gamma[:, None]
-        factors = torch.cat([gamma * self.mu, -0.5 * gamma], -1)
-        exponent = dense(square, factors, -0.5 * self.gamma * self.mu.square().sum(-1))
-        return dense(x, self.weight, self.bias).sin() * exponent.exp()
+    def forward(self, x: Tensor, square: Tensor, gain: Tensor | None = None) -> Tensor:
+        """Filter values [..., outputs] at ``x`` [..., inputs], times ``gain``; ``square`` is (x, |x|^2)."""
+        return gabor_filter(x, square, Gabor(self.weight, self.bias, self.mu, self.gamma), gain)
 
 
 class GaborNet(nn.Module):
@@ -93,8 +89,8 @@ class GaborNet(nn.Module):
         square = torch.cat([x, x.square().sum(-1, keepdim=True)], -1)
         z = self.filters[0](x, square)
         for linear, gabor in zip(self.linears, self.filters[1:], strict=True):
-            z = gabor(x, square) * dense(z, linear.weight, linear.bias)
-        return dense(z, self.last.weight, self.last.bias)
+            z = gabor(x, square, hidden_layer(z, linear.weight, linear.bias))
+        return perceptron(z, [self.last.layer], slope=0.0)
 
 
 def _uniform(shape: tuple[int, ...], bound: float, generator: torch.Generator) -> Tensor:
@@ -130,6 +126,7 @@ class Periodic(nn.Module):
         """Length of the encoding of ``inputs`` coordinates."""
         return inputs * (2 * len(self.powers) + 1)
 
+    @operation
     def forward(self, values: Tensor) -> Tensor:
         """Encode ``values`` [..., D] -> [..., width(D)]."""
         columns = values.reshape(-1, values.shape[-1]).t().contiguous()  # [D, N]: long rows are faster

@@ -98,7 +98,6 @@ def acceleration_of(model: Any, i: Tensor, traced: Any, parts: FrameParts, pairs
     """Acceleration of the samples ``traced`` from frames i [R], for a quarter of the rays of each of the pairs."""
     frame, here, points = (losses.first_points(values, pairs) for values in (i, traced.local, traced.canonical))
     last = model.frames - 1
-    before, after = (
-        model.bijection.local(points, (frame + shift).clamp(0, last), parts).to(here.dtype) for shift in (-1, 1)
-    )
+    neighbours = torch.cat([frame - 1, frame + 1]).clamp(0, last)
+    before, after = model.bijection.local(torch.cat([points, points]), neighbours, parts).to(here.dtype).chunk(2)
     return losses.acceleration(before, here, after, (frame > 0) & (frame < last))

@@ -12,6 +12,7 @@ import torch
 from torch import Tensor
 
 from everypoint.geometry import normalise
+from everypoint.motion.layers.operations import operation
 
 NEAREST = 0.2  # share of a ray's samples that the near mask makes empty, rounded down: 6 of 32
 LEAST_TRANSMISSION = 1e-10  # added to each 1 - alpha
@@ -44,6 +45,7 @@ def along_rays(xy: Tensor, depths: Tensor, size: tuple[int, int]) -> Tensor:
     return torch.cat([where, depths.expand(len(xy), -1)[..., None]], -1)
 
 
+@operation
 def contract(points: Tensor) -> Tensor:
     """Contract all of space into the ball of radius 2: u if |u| <= 1, else (2 - 1/|u|) u/|u|; points [..., 3]."""
     inverse = points.square().sum(-1, keepdim=True).clamp_min(1).rsqrt()  # 1 / |u|, at most 1; no 0 / 0 at the origin
@@ -69,6 +71,7 @@ def mask_near(alpha: Tensor, on: bool | Tensor) -> Tensor:
     return alpha * (1 - nearest.to(alpha.dtype) * on)
 
 
+@operation
 def weights_of(alpha: Tensor) -> Tensor:
     """Weights w_k = alpha_k T_k of a ray's samples with T_k = prod_{l<k} (1 - alpha_l + 1e-10); alpha [..., K].
 

@@ -243,11 +243,12 @@ class MatchErrors:
 
     def refresh(self) -> None:
         """Derive the weights of matches and frames from the current running means."""
-        seen = (self.error >= 0) & self._trainable
+        seen = (self.error >= 0) & self.error.isfinite() & self._trainable
         self._set_weights(seen, self._limit(seen), FLOOR)
 
     def replace(self, error: Tensor) -> None:
         """Weight matches and frames in plain proportion to these errors [M], without memory or clipping."""
+        error = error.nan_to_num(0, 0)  # a diverged model must not give invalid weights, and so invalid rows
         self.error.copy_(error)
         self._set_weights(self._trainable, error.max().clamp(min=1e-6), 1 / _TOP)
 

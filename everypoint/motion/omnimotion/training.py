@@ -12,6 +12,7 @@ from everypoint.base.artifacts.matches import Matches
 from everypoint.base.numerics import bilinear
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.motion.inference.pixel_map import PixelMap
+from everypoint.motion.layers.operations import operation
 from everypoint.motion.model import Anchor
 from everypoint.motion.omnimotion import objectives
 from everypoint.motion.omnimotion import schedules as omnimotion_schedules
@@ -156,9 +157,10 @@ class FieldTrainer(RayTrainer):
         return torch.rand(rays, self.model.samples, generator=generator, device=self.device)
 
 
+@operation
 def frame_colours(frames: Tensor, xy: Tensor, frame: Tensor) -> Tensor:
     """Colours float32 [R, 3] in 0..1 of frames uint8 [T, H, W, 3], at index points [R, 2] of the frames [R]."""
-    cells, across, down = bilinear.tensor_corners(*xy.float().T, *frames.shape[1:3])
+    cells, across, down = bilinear.tensor_corners(*xy.float().unbind(1), *frames.shape[1:3])
     (a, b, c, d), across, down = frames.flatten(1, 2)[frame, cells], across[:, None], down[:, None]
     return ((a * (1 - across) + b * across) * (1 - down) + (c * (1 - across) + d * across) * down) / 255
 

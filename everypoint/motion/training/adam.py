@@ -72,12 +72,11 @@ class Adam:
         if not moments:
             return
         gradients = [parameter.grad for parameter in group if parameter.grad is not None]
-        squares = torch.stack([own["exp_avg_sq"].sum() for own in moments]).sum()
+        squares = torch.nn.utils.get_total_norm([own["exp_avg_sq"] for own in moments], 1)
         usual = (squares / (1 - self._betas[1] ** moments[0]["step"])).sqrt()
         norm = torch.nn.utils.get_total_norm(gradients)
         scale = torch.where(usual > 0, factor * usual / norm, 1).clamp(max=1)
-        for gradient in gradients:
-            gradient.mul_(scale)
+        torch._foreach_mul_(gradients, scale)
 
     def state_dict(self) -> dict[str, Any]:
         """Moments by the parameter's index among all, as in torch's class; the tensors themselves, not copies."""

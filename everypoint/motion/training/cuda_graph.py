@@ -11,6 +11,8 @@ Sources: the documentation of ``torch.cuda.graph``, and NVIDIA's checklist for C
 
 from __future__ import annotations
 
+import contextlib
+import gc
 import logging
 from collections.abc import Callable, Hashable, Sequence
 from typing import Any
@@ -44,12 +46,13 @@ class CudaGraph:
 
     def record(self, work: Callable[[], dict[str, Tensor]]) -> dict[str, Tensor]:
         """Record ``work`` without running it; returns the tensors that each replay fills."""
-        outside = torch.cuda.current_stream(self._device)
-        try:
-            with torch.cuda.device(self._device), torch.cuda.graph(self._graph, stream=self._stream):
+        with torch.cuda.device(self._device), contextlib.ExitStack() as restoring:
+            restoring.callback(torch.cuda.set_stream, torch.cuda.current_stream())  # a failure leaves ours current
+            if gc.isenabled():  # collecting another graph would invalidate this recording
+                gc.disable()
+                restoring.callback(gc.enable)
+            with torch.cuda.graph(self._graph, stream=self._stream):
                 return work()
-        finally:  # a failure would leave the other stream current
-            torch.cuda.set_stream(outside)
 
     def replay(self) -> None:
         """Run the recorded operations; the host does not wait."""
@@ -82,9 +85,9 @@ class CapturedStep:
         required: bool = False,
     ) -> None:
         self._work, self._device, self._make, self._required = work, device, graph, required
-        self._able, self.recorded, self.replayed = True, 0, 0  # whether graphs work here; phases; steps
+        self.recorded, self.replayed = 0, 0  # phases; steps
         self._graph: CudaGraph | None = None
-        self._warming = False
+        self._warming = self.has_failed = False
         self.forget()
 
     def __call__(self, phase: Hashable, given: Any, numbers: Sequence[float]) -> dict[str, Tensor] | None:
@@ -98,20 +101,20 @@ class CapturedStep:
         Raises :class:`ResourceError` if graphs do not work here and ``required`` is set. Running out of memory during
         the warm-up is no failure of graphs, so that error passes.
         """
-        if not self._able:
+        if self.has_failed:
             return None
         try:
             return self._run(phase, given, numbers)
         except (RuntimeError, TrainingError) as error:  # CUDA's, also inside a plug-in; a bug recurs without the graph
             if self._warming and isinstance(error, torch.OutOfMemoryError):
                 raise
-            reason = str(error).strip().split("\n")[0]
+            reason = first_line(_first_failure(error))
             if self._required:
                 raise ResourceError(
                     "the optimiser's step cannot be captured in a CUDA graph", reason, "set optimize.capture: auto"
                 ) from error
             logger.warning("the step cannot be captured in a CUDA graph and runs without one: %s", reason)
-        self._able, self._graph = False, None  # not released: after an error CUDA may refuse that too
+        self.has_failed, self._graph = True, None  # not released: after an error CUDA may refuse that too
         self.forget()
         return None
 
@@ -158,6 +161,16 @@ class CapturedStep:
             mine.copy_(theirs)
         pinned = self._device.type == "cuda"
         self._numbers.copy_(torch.tensor(numbers, dtype=self._numbers.dtype, pin_memory=pinned), non_blocking=True)
+
+
+def _first_failure(error: BaseException) -> BaseException:
+    """The error within a recording. Ending that recording then raises a second one, which names no cause."""
+    return error.__context__ if error.__context__ and "previous error during capture" in str(error) else error
+
+
+def first_line(error: BaseException) -> str:
+    """The first line of an error's message, or its type if it has none."""
+    return str(error).strip().partition("\n")[0] or type(error).__name__
 
 
 def captured_step(work: Work, choice: str, device: torch.device) -> CapturedStep | None:

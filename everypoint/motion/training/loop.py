@@ -5,6 +5,7 @@ import math
 import time
 from typing import Any
 
+import torch
 from torch import Tensor
 
 from everypoint.base.artifacts.checkpoint import Checkpoints
@@ -77,6 +78,8 @@ class Fitting(Loop):
         self._first_loss_of_phase = state.get("phase_loss", math.inf)
         self._retries, self._error_baseline = state.get(RETRIES, 0), state.get("first_error")
         self.trainer.rate_factor = 0.5**self._retries
+        before, now = state.get("fitted_on", []), _hardware(self.trainer)
+        self.fitted_on: list[dict[str, str]] = before if now in before else [*before, now]
         if not done:
             remove_snapshots(self.folder)
         if not state:
@@ -97,10 +100,11 @@ class Fitting(Loop):
 
     def _own_state(self) -> dict[str, Any]:
         baselines = {"phase_loss": self._first_loss_of_phase, "first_error": self._error_baseline}
-        return {"sums": self._sums, "phase": (self._phase, self._phase_start), RETRIES: self._retries} | baselines
+        progress = {"sums": self._sums, "phase": (self._phase, self._phase_start), RETRIES: self._retries}
+        return progress | baselines | {"fitted_on": self.fitted_on}
 
     def _copied_state(self, step: int) -> dict[str, Any]:
-        """The content of a checkpoint after ``step`` steps, in the host's memory."""
+        """The content of a checkpoint after ``step`` steps. A GPU keeps it, since a download would idle it."""
         return _copied(self.trainer.state() | self._own_state()) | {"step": step, "rows": list(self.rows)}
 
     def step(self, step: int) -> bool:
@@ -161,9 +165,10 @@ class Fitting(Loop):
     def _row(self, step: int, seconds: float) -> None:
         """Append a log row with the mean losses and the held-out errors. Here the host waits for the device."""
         count, trainer = min((step - 1) % self.options.log_every, step - self._phase_start) + 1, self.trainer
+        errors = trainer.held_out_errors()  # first, so that its work is queued behind the steps that still run
         row, self._sums = {name: float(value) / count for name, value in self._sums.items()}, {}
         self.require_finite(math.isfinite(row["loss"]) and trainer.is_finite(), step)
-        row |= {"seconds": round(seconds, 3), "learning_rate": trainer.rates[0]} | trainer.held_out_errors()
+        row |= {"seconds": round(seconds, 3), "learning_rate": trainer.rates[0]} | errors
         self._check_for_collapse({"step": step, **row})
         row |= self._snapshot(step) | ({RETRIES: self._retries} if self._retries else {})
         self.rows.append({"step": step, "phase_start": self._phase_start, **row})
@@ -198,13 +203,19 @@ class Fitting(Loop):
             self._started += time.monotonic() - started
 
 
+def _hardware(trainer: Trainer) -> dict[str, str]:
+    """The device of a trainer, and the arithmetic of its hidden layers."""
+    device = torch.cuda.get_device_name(trainer.device) if trainer.device.type == "cuda" else trainer.device.type
+    return {"device": device, "arithmetic": trainer.backend.arithmetic}
+
+
 def _own_loss(terms: dict[str, Any]) -> Any:
     """The loss without the terms of plug-ins, whose weights may grow with the steps."""
     return terms["loss"] - sum(value for name, value in terms.items() if name.startswith(EXTRA_LOSS))
 
 
 def _copied(state: Any) -> Any:
-    """Nested dictionaries with copies of their tensors on the host."""
+    """Nested dictionaries with copies of their tensors."""
     if isinstance(state, dict):
         return {name: _copied(value) for name, value in state.items()}
-    return state.to("cpu", copy=True) if isinstance(state, Tensor) else state
+    return state.detach().clone() if isinstance(state, Tensor) else state

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
@@ -11,13 +12,18 @@ from torch import Tensor, nn
 
 from everypoint.base.numerics.reproducible import subnormals_flushed
 from everypoint.config.optimize import OptimizeOptions
+from everypoint.errors import ResourceError
+from everypoint.motion import backends
+from everypoint.motion.backends.check import Deviations, deviations
 from everypoint.motion.inference.pixel_map import PixelMap
 from everypoint.motion.training import schedules
 from everypoint.motion.training.adam import Adam
 from everypoint.motion.training.batches import Batch
-from everypoint.motion.training.cuda_graph import captured_step
+from everypoint.motion.training.cuda_graph import captured_step, first_line
 from everypoint.motion.training.moving import errors_by_motion
 from everypoint.motion.training.plugins import TrainingPlugins
+
+logger = logging.getLogger(__name__)
 
 
 class StepSettings(NamedTuple):
@@ -70,6 +76,7 @@ class Trainer:
         self.rates: Sequence[float] = self._base_rates  # of the last step
         self.plugins = TrainingPlugins(options, sampler, model)
         self.last_phase: Any = None
+        self.backend = backends.choose(options, self.device)
         self.captured = captured_step(self._from_tensors, self.plugins.capture(), self.device)  # None: no graphs
 
     # ------------------------------------------------------------------------------------------------ the step
@@ -88,9 +95,19 @@ class Trainer:
             if self.captured is not None:
                 found = self.captured(plan.phase, given, [*plan.rates, *plan.weights.values()])
             if found is None:
-                found = self.update(given, plan)
+                found = self._unrecorded(given, plan)
         self.after(step)
         return found
+
+    def _unrecorded(self, given: Any, plan: StepSettings) -> dict[str, Tensor]:
+        """:meth:`update` without a graph. A failed recording can leave CUDA's generator and memory unusable."""
+        try:
+            return self.update(given, plan)
+        except RuntimeError as error:
+            if self.captured is None or not self.captured.has_failed:
+                raise
+            what = "a step has failed after its CUDA graph could not be recorded"
+            raise ResourceError(what, first_line(error), "set optimize.capture: never") from error
 
     @torch.no_grad()
     def _resampled(self, given: Any, step: int) -> Any:
@@ -100,7 +117,8 @@ class Trainer:
 
     def update(self, given: Any, plan: StepSettings) -> dict[str, Tensor]:
         """Compute the losses of a batch and their gradients, and move the parameters."""
-        terms, error = self.losses(given, plan)
+        with self.backend.step():
+            terms, error = self.losses(given, plan)
         if self.plugins.losses and self.learns_motion(plan):
             terms |= self.plugins.terms(given if isinstance(given, Batch) else given[0], self.pixel_map())
         loss = torch.stack(list(terms.values())).sum()
@@ -122,6 +140,47 @@ class Trainer:
         return self.update(
             given, StepSettings(rates.unbind(), dict(zip(names, weights.float().unbind(), strict=True)), flags)
         )
+
+    # --------------------------------------------------------------------------------------------- the back end
+
+    def check_backend(self) -> None:
+        """Compile a fast back end, and change to the plain one if that fails or if the two disagree.
+
+        Raises :class:`ResourceError` instead if ``optimize.compile`` is ``always``.
+        """
+        if self.backend.is_plain:
+            return
+        try:
+            complaint = self.deviations().complaint
+        except torch.OutOfMemoryError:  # the plain step needs more
+            raise
+        except Exception as error:  # noqa: BLE001 - compilers raise many types; a fault of ours recurs in a plain step
+            logger.debug("the compiled step has failed", exc_info=error)
+            complaint = f"it does not compile here ({first_line(error)})"
+        if complaint is None:
+            logger.info("the compiled step in %s agrees with the plain one", self.backend.arithmetic)
+            return
+        if self.options.compile == "always":
+            raise ResourceError("the compiled step cannot be used", complaint, "set optimize.compile: auto")
+        logger.warning("the fit goes on with the plain step, which is slower than the compiled one: %s", complaint)
+        self.backend = backends.Backend(self.options.matmul)
+
+    def deviations(self) -> Deviations:
+        """How far the back end is from the plain one, with the first batch and the loss terms of the last step."""
+        last = self.plan(self.options.steps - 1)
+        given, plan = self.draw(0), self.plan(0)._replace(weights=last.weights)
+        trained = {name: values for name, values in self.model.named_parameters() if values.requires_grad}
+
+        def losses() -> dict[str, Tensor]:
+            with self.plugins.during(0):
+                return self.losses(given, plan)[0]
+
+        return deviations(self.backend, losses, trained)
+
+    def release(self) -> None:
+        """Free the memory of the recorded step. A later step is recorded again."""
+        if self.captured is not None:
+            self.captured.forget()
 
     # ------------------------------------------------------------------------------- what a trainer must define
 
@@ -234,7 +293,8 @@ class Trainer:
 
     def is_finite(self) -> bool:
         """Whether all of these are finite."""
-        return bool(torch.stack([tensor.isfinite().all().to(self.device) for tensor in self.tensors()]).all())
+        floats = [tensor for tensor in self.tensors() if tensor.is_floating_point() and tensor.numel()]
+        return bool(nn.utils.get_total_norm(floats, math.inf).isfinite())
 
     def state(self) -> dict[str, Any]:
         """Everything that a resumed run needs besides the number of steps done."""
@@ -251,5 +311,4 @@ class Trainer:
         self.sampler.load_state(state["sampler"])
         if "losses" in state:
             self.plugins.parameters.load_state(state["losses"])
-        if self.captured is not None:
-            self.captured.forget()  # the optimiser's moments have moved
+        self.release()  # the optimiser's moments have moved

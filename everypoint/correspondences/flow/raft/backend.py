@@ -30,9 +30,11 @@ from everypoint.base.artifacts.folder import sha256_of
 from everypoint.base.networks.raft_encoder import to_network_range
 from everypoint.base.networks.reuse import reused
 from everypoint.base.numerics.overlap import one_ahead, to_host
-from everypoint.base.numerics.reproducible import dtype_for, full_precision, side_by_side
+from everypoint.base.numerics.precision import dtype_for
+from everypoint.base.numerics.reproducible import full_precision, side_by_side
 from everypoint.config.flow import Raft
 from everypoint.correspondences.flow.on_device import encoded
+from everypoint.correspondences.flow.raft.batching import batching, volume_bytes
 from everypoint.correspondences.flow.raft.network import Context, FrameCode, LookupPlan, RaftNetwork
 from everypoint.correspondences.flow.raft.refined import RefinedSession
 from everypoint.correspondences.flow.raft.weights import load_weights
@@ -66,7 +68,6 @@ class RaftSession:
 
     def __init__(self, network: RaftNetwork, frames: np.ndarray, options: Raft, device: torch.device) -> None:
         self._network, self._frames, self._options, self._device = network, frames, options, device
-        self.group_size = options.batch  # sources computed together, so that calls can take pairs from all of them
         height, width = self._size = tuple(frames.shape[1:3])
         self._padding = left, right, top, bottom = padding(self._size)
         self._inner = ..., slice(top, top + height), slice(left, left + width)  # the frame in a padded map
@@ -74,9 +75,10 @@ class RaftSession:
         self._cache = LRUCache[int, Tensor](max(1, CACHE_BYTES // (4 * network.feature_size * math.prod(self._cells))))
         self._contexts: dict[int, Context] = {}
         self._last: dict[tuple[int, int], Tensor] = {}  # (source, target) -> low-resolution flow, of open chains
-        self._at_once = options.batch  # pairs that go through the network together: less where they did not fit
-        estimate = self.call_bytes(options.batch) / 2**30
-        logger.info("RAFT at %d x %d, %d pairs per call: about %.2f GiB", width, height, options.batch, estimate)
+        self._batch, self.group_size = batching(options, device, frames.shape[:3], self.call_bytes)
+        self._at_once = self._batch  # pairs that go through the network together: less where they did not fit
+        estimate = self.call_bytes(self._batch) / 2**30
+        logger.info("RAFT at %d x %d, %d pairs per call: about %.2f GiB", width, height, self._batch, estimate)
 
     def call_bytes(self, pairs: int) -> int:
         """Estimated memory of a network call with its results, or of encoding a frame, whichever is larger."""
@@ -113,7 +115,7 @@ class RaftSession:
     def _computed(self, plan: Mapping[int, Sequence[int]]) -> Iterator[tuple[list[Pair], Tensor]]:
         """Yield each call with its flows float32 [B, H, W, 2] on the device, one group of sources after another."""
         for group in source_groups(plan, self.group_size):
-            for call in calls(group, self._options.batch, warm=self._options.warm_start):
+            for call in calls(group, self._batch, warm=self._options.warm_start):
                 yield call, self._call(call)
 
     @torch.inference_mode()
@@ -218,9 +220,8 @@ class RaftBackend(Pretrained):
 
     @property
     def _precision(self) -> str:
-        """The option of that name, with ``auto`` resolved for the device."""
-        chosen = self._options.precision
-        return str(dtype_for(chosen, self._device)).removeprefix("torch.") if chosen == "auto" else chosen
+        """The option of that name, resolved for the device."""
+        return str(dtype_for(self._options.precision, self._device, tolerates_half=True)).removeprefix("torch.")
 
     @functools.cached_property
     def network(self) -> RaftNetwork:
@@ -232,7 +233,7 @@ class RaftBackend(Pretrained):
         options = self._options
         if options.precision == "float16" and self._device.type == "cpu":
             logger.warning("float16 is much slower than float32 on most CPUs; use bfloat16 instead")
-        lookup = LookupPlan(options.lookup, options.volume_gib * 2**30)
+        lookup = LookupPlan(options.lookup, volume_bytes(options, self._device))
         return RaftNetwork(
             state, small=small, precision=self._precision, lookup=lookup, converged_px=options.converged_px
         ).to(self._device)

@@ -192,9 +192,9 @@ def build_lookup(
 
 def _correlations(rows: Tensor, maps: Tensor) -> Tensor:
     """Products [B, h w, hl wl] of all cells of ``rows`` [B, h, w, C] with those of ``maps`` [B, C, hl, wl]."""
-    pairs = zip(rows.flatten(1, 2), maps.flatten(2).transpose(1, 2), strict=True)
-    found = [linear(each, others) for each, others in pairs]
-    return found[0][None] if len(found) == 1 else torch.stack(found)  # the copy of a single one would cost a quarter
+    if len(rows) > 1:
+        return rows.flatten(1, 2) @ maps.flatten(2)
+    return linear(rows[0].flatten(0, 1), maps[0].flatten(1).T)[None]  # which is faster on a CPU
 
 
 def _halved(maps: Tensor, border: bool) -> Tensor:
@@ -221,8 +221,7 @@ def looked_up_bytes(batch: int, h: int, w: int, channels: int, radius: int, firs
 def first_held_level(mode: str, limit: float, batch: int, h: int, w: int, levels: int) -> int:
     """The finest level to store: 0 for mode ``volume``, ``levels`` (none) for ``sampled``.
 
-    ``auto`` stores the coarsest levels that fit in ``limit`` bytes together. It depends only on shapes, not on free
-    memory, so that results are reproducible.
+    ``auto`` stores the coarsest levels that fit in ``limit`` bytes together.
     """
     if mode != "auto":
         return 0 if mode == "volume" else levels

@@ -1,0 +1,178 @@
+"""Gabor filters of 3-D points in float32, without a single intermediate tensor. Only their results have 16 bits."""
+
+import math
+from typing import Any
+
+import torch
+import triton
+import triton.language as tl
+from torch import Tensor
+from torch.autograd.function import once_differentiable
+
+from everypoint.motion.layers.gabor import Gabor
+
+RESULT = torch.bfloat16  # the field gives colours and opacities, but no coordinates
+TILE_ROWS, TILE_FILTERS, WARPS = 2, 128, 1
+ROWS_PER_PROGRAM, STAGES = 128, 1
+TURN = tl.constexpr(2 * math.pi)
+HARDWARE_SINES = tl.constexpr(not triton.knobs.runtime.interpret)
+
+
+def gabor_filter(x: Tensor, gabor: Gabor, gain: Tensor | None) -> Tensor:
+    """See :func:`everypoint.motion.layers.gabor.gabor_filter`; ``x`` is [..., 3]."""
+    gain = None if gain is None else gain.flatten(0, -2).contiguous()
+    return _Filter.apply(x.flatten(0, -2).contiguous(), gain, *gabor).unflatten(0, x.shape[:-1])
+
+
+class _Filter(torch.autograd.Function):
+    """The filters of rows [M, 3]. The backward pass computes them again."""
+
+    @staticmethod
+    def forward(ctx: Any, x: Tensor, gain: Tensor | None, *gabor: Tensor) -> Tensor:
+        out = x.new_empty(len(x), len(gabor[0]), dtype=RESULT)
+        _launch(_forward_kernel, out.shape, x, gain, *gabor, out)
+        ctx.save_for_backward(x, gain, *gabor)
+        return out
+
+    @staticmethod
+    @once_differentiable
+    def backward(ctx: Any, grad: Tensor) -> tuple[Tensor | None, ...]:
+        x, gain, *gabor = ctx.saved_tensors
+        sizes = [tensor.numel() for tensor in (x, *gabor)]
+        zeros = x.new_zeros(sum(sizes)).split(sizes)
+        of_x, *of_gabor = (values.view_as(tensor) for values, tensor in zip(zeros, (x, *gabor), strict=True))
+        of_gain = None if gain is None else torch.empty_like(gain)
+        _launch(_backward_kernel, grad.shape, x, gain, *gabor, grad.contiguous(), of_x, of_gain, *of_gabor)
+        return of_x, of_gain, *of_gabor
+
+
+def _launch(kernel: Any, shape: torch.Size, *tensors: Tensor | None) -> None:
+    rows, filters = shape
+    grid = triton.cdiv(rows, ROWS_PER_PROGRAM), triton.cdiv(filters, TILE_FILTERS)
+    kernel[grid](*tensors, rows, filters, ROWS_PER_PROGRAM, TILE_ROWS, TILE_FILTERS, STAGES, num_warps=WARPS)
+
+
+@triton.jit
+def _vectors(table, index, mask):
+    """The three columns of some rows of a table [N, 3]."""
+    first = table + 3 * index
+    return tl.load(first, mask, other=0.0), tl.load(first + 1, mask, other=0.0), tl.load(first + 2, mask, other=0.0)
+
+
+@triton.jit
+def _add_vectors(table, index, mask, x, y, z):
+    tl.atomic_add(table + 3 * index, x, mask, sem="relaxed")
+    tl.atomic_add(table + 3 * index + 1, y, mask, sem="relaxed")
+    tl.atomic_add(table + 3 * index + 2, z, mask, sem="relaxed")
+
+
+@triton.jit
+def _sine_and_cosine(angle):
+    """The GPU's own instructions err by 1e-6 within one turn, which is less than the rounding of a large angle."""
+    angle -= TURN * tl.floor(angle * (1 / TURN) + 0.5)
+    if HARDWARE_SINES:
+        sine = tl.inline_asm_elementwise("sin.approx.ftz.f32 $0, $1;", "=f,f", [angle], tl.float32, True, 1)
+        cosine = tl.inline_asm_elementwise("cos.approx.ftz.f32 $0, $1;", "=f,f", [angle], tl.float32, True, 1)
+    else:
+        sine, cosine = tl.sin(angle), tl.cos(angle)
+    return sine, cosine
+
+
+@triton.jit
+def _forward_kernel(
+    points,
+    gain,
+    weight,
+    bias,
+    mu,
+    gamma,
+    out,
+    rows,
+    FILTERS: tl.constexpr,
+    ROWS: tl.constexpr,
+    TILE_ROWS: tl.constexpr,
+    TILE_FILTERS: tl.constexpr,
+    STAGES: tl.constexpr,
+):
+    filters = tl.program_id(1) * TILE_FILTERS + tl.arange(0, TILE_FILTERS)
+    column = filters[None, :]
+    exists = filters < FILTERS
+    wx, wy, wz = _vectors(weight, filters, exists)
+    mx, my, mz = _vectors(mu, filters, exists)
+    phase, width = tl.load(bias + filters, exists, other=0.0), tl.load(gamma + filters, exists, other=0.0)
+    for start in tl.range(0, ROWS, TILE_ROWS, num_stages=STAGES):
+        index = (tl.program_id(0) * ROWS + start + tl.arange(0, TILE_ROWS)).to(tl.int64)
+        row = index[:, None]
+        at, inside = row * FILTERS + column, (row < rows) & exists
+        x, y, z = _vectors(points, index, index < rows)
+        x, y, z = x[:, None], y[:, None], z[:, None]
+        dx, dy, dz = x - mx, y - my, z - mz
+        sine, _ = _sine_and_cosine(phase + x * wx + y * wy + z * wz)
+        value = sine * tl.exp(-0.5 * width * (dx * dx + dy * dy + dz * dz))
+        if gain is not None:
+            value *= tl.load(gain + at, inside)
+        tl.store(out + at, value, inside)
+
+
+@triton.jit
+def _backward_kernel(
+    points,
+    gain,
+    weight,
+    bias,
+    mu,
+    gamma,
+    grad,
+    of_points,
+    of_gain,
+    of_weight,
+    of_bias,
+    of_mu,
+    of_gamma,
+    rows,
+    FILTERS: tl.constexpr,
+    ROWS: tl.constexpr,
+    TILE_ROWS: tl.constexpr,
+    TILE_FILTERS: tl.constexpr,
+    STAGES: tl.constexpr,
+):
+    filters = tl.program_id(1) * TILE_FILTERS + tl.arange(0, TILE_FILTERS)
+    column = filters[None, :]
+    exists = filters < FILTERS
+    wx, wy, wz = _vectors(weight, filters, exists)
+    mx, my, mz = _vectors(mu, filters, exists)
+    phase, width = tl.load(bias + filters, exists, other=0.0), tl.load(gamma + filters, exists, other=0.0)
+    zeros = tl.zeros((TILE_ROWS, TILE_FILTERS), tl.float32)
+    of_wx, of_wy, of_wz, of_phase = zeros, zeros, zeros, zeros
+    of_mx, of_my, of_mz, of_width = zeros, zeros, zeros, zeros
+    for start in tl.range(0, ROWS, TILE_ROWS, num_stages=STAGES):
+        index = (tl.program_id(0) * ROWS + start + tl.arange(0, TILE_ROWS)).to(tl.int64)
+        row = index[:, None]
+        at, inside = row * FILTERS + column, (row < rows) & exists
+        x, y, z = _vectors(points, index, index < rows)
+        x, y, z = x[:, None], y[:, None], z[:, None]
+        dx, dy, dz = x - mx, y - my, z - mz
+        distance = dx * dx + dy * dy + dz * dz
+        sine, cosine = _sine_and_cosine(phase + x * wx + y * wy + z * wz)
+        of_sine = tl.load(grad + at, inside, other=0.0) * tl.exp(-0.5 * width * distance)
+        if gain is not None:
+            tl.store(of_gain + at, of_sine * sine, inside)
+            of_sine *= tl.load(gain + at, inside, other=0.0)
+        of_angle, of_exponent = of_sine * cosine, of_sine * sine
+        pull = of_exponent * width  # times (x - mu), it is the gradient of mu
+        of_wx += of_angle * x
+        of_wy += of_angle * y
+        of_wz += of_angle * z
+        of_phase += of_angle
+        of_mx += pull * dx
+        of_my += pull * dy
+        of_mz += pull * dz
+        of_width += of_exponent * distance
+        of_x = tl.sum(of_angle * wx - pull * dx, 1)
+        of_y = tl.sum(of_angle * wy - pull * dy, 1)
+        of_z = tl.sum(of_angle * wz - pull * dz, 1)
+        _add_vectors(of_points, index, index < rows, of_x, of_y, of_z)
+    _add_vectors(of_weight, filters, exists, tl.sum(of_wx, 0), tl.sum(of_wy, 0), tl.sum(of_wz, 0))
+    _add_vectors(of_mu, filters, exists, tl.sum(of_mx, 0), tl.sum(of_my, 0), tl.sum(of_mz, 0))
+    tl.atomic_add(of_bias + filters, tl.sum(of_phase, 0), exists, sem="relaxed")
+    tl.atomic_add(of_gamma + filters, -0.5 * tl.sum(of_width, 0), exists, sem="relaxed")

@@ -1,0 +1,105 @@
+"""Each Triton kernel against its plain form in float64, in values and gradients.
+
+tests/unit/motion/backends/test_interpreted.py also runs this file on a CPU, in Triton's interpreter.
+"""
+
+import itertools
+import os
+
+import pytest
+import torch
+
+from everypoint.motion.backends.cuda import Cuda
+from everypoint.motion.layers.gabor import Gabor, gabor_filter
+from everypoint.motion.layers.grids import rectified_sum
+from everypoint.motion.layers.linear import Layer, perceptron
+
+INTERPRETED = bool(os.environ.get("TRITON_INTERPRET"))
+DEVICE = "cpu" if INTERPRETED else "cuda"
+pytestmark = [
+    pytest.mark.gpu,
+    pytest.mark.skipif(not (INTERPRETED or torch.cuda.is_available()), reason="there is no CUDA device"),
+]
+
+
+@pytest.fixture(autouse=True)
+def types_of_numpy(monkeypatch):
+    """The interpreter computes with numpy, which has no bfloat16."""
+    if INTERPRETED:
+        monkeypatch.setattr("everypoint.motion.backends.kernels.perceptron.GRADIENT", torch.float16)
+        monkeypatch.setattr("everypoint.motion.backends.kernels.gabor.RESULT", torch.float16)
+
+
+@pytest.fixture
+def normal():
+    generator = torch.Generator().manual_seed(0)
+    return lambda *shape: torch.randn(shape, generator=generator).to(DEVICE)
+
+
+def errors(function, tensors, normal):
+    """The relative error of the kernel's result, and the largest one of its gradients."""
+    narrow = [tensor.clone().requires_grad_() for tensor in tensors]
+    exact = [tensor.double().requires_grad_() for tensor in tensors]
+    with Cuda("float32", narrow=True).step():
+        found = function(*narrow)
+    expected = function(*exact)
+    assert found.shape == expected.shape
+    direction = normal(*expected.shape)
+    gradients = torch.autograd.grad((found * direction).sum(), narrow)
+    wanted = torch.autograd.grad((expected * direction).sum(), exact)
+    pairs = zip((found, *gradients), (expected, *wanted), strict=True)
+    value, *slopes = (((mine - theirs).norm() / theirs.norm()).item() for mine, theirs in pairs)
+    return value, torch.tensor(slopes).max().item()  # which keeps a NaN
+
+
+@pytest.mark.parametrize(
+    ("rays", "samples", "widths", "shared", "slope"),
+    [
+        (40, 32, (18, 256, 256, 256, 256, 2), 1, 0.01),  # a coupling of OmniMotion
+        (131, 5, (9, 200, 5), 0, 0.0),  # its affine map, in sizes that no tile divides
+        (777, 1, (56, 28, 10), None, 0.01),  # a coupling of CaDeX++
+    ],
+)
+def test_perceptron(rays, samples, widths, shared, slope, normal):
+    """The layer number ``shared`` has one bias per ray."""
+    weights = [normal(after, before) / before**0.5 for before, after in itertools.pairwise(widths)]
+    biases = [normal(rays, width) if number == shared else normal(width) for number, width in enumerate(widths[1:])]
+
+    def network(x, *values):
+        weights, biases = values[: len(widths) - 1], values[len(widths) - 1 :]
+        layers = [Layer(weight, bias if bias.ndim == 1 else None) for weight, bias in zip(weights, biases)]
+        return perceptron(x, layers, slope, None if shared is None else biases[shared])
+
+    by_columns = normal(widths[0], rays, samples).permute(1, 2, 0)  # as the encoding lays them out
+    value, gradient = errors(network, [by_columns, *weights, *biases], normal)
+    assert value < 2**-10  # two roundings to 11 bits
+    assert gradient < 0.05  # rounding flips one rectifier in some thousands, and the error is the root of that share
+
+
+@pytest.mark.skipif(INTERPRETED, reason="numpy multiplies the last rows of a tile in another order")
+def test_a_row_has_the_same_bits_in_any_batch(normal):
+    """A coupling is invertible only if its network answers equally in both directions."""
+    layers = [Layer(normal(64, 18), normal(64)), Layer(normal(2, 64), normal(2))]
+    x = normal(400, 18)
+    with Cuda("float32", narrow=True).step():
+        assert torch.equal(perceptron(x, layers, 0.01)[37:300], perceptron(x[37:300].clone(), layers, 0.01))
+
+
+@pytest.mark.parametrize(("rows", "filters", "has_gain"), [(300, 512, True), (515, 72, False)])
+def test_gabor_filter(rows, filters, has_gain, normal):
+    def filtered(x, weight, bias, mu, gamma, gain=None):
+        square = torch.cat([x, x.square().sum(-1, keepdim=True)], -1)
+        return gabor_filter(x, square, Gabor(weight, bias, mu, gamma), gain)
+
+    parameters = [60 * normal(filters, 3), normal(filters), normal(filters, 3) / 2, normal(filters).abs()]
+    gain = [normal(rows, 1, filters)] if has_gain else []
+    value, gradient = errors(filtered, [normal(rows, 1, 3) / 2, *parameters, *gain], normal)
+    assert max(value, gradient) < 2**-8  # the result and its gradient are rounded to 8 bits, and nothing else is
+
+
+@pytest.mark.parametrize(("points", "width"), [(1000, 56), (37, 5)])
+def test_rectified_sum(points, width, normal):
+    rows = (normal(9, points).abs() * 10).long().clamp(max=29)  # many points share a row
+    given = [normal(30, width), normal(9, points)]
+    value, gradient = errors(lambda table, weights: rectified_sum(table, rows, weights, 0.01), given, normal)
+    assert max(value, gradient) < 1e-5
