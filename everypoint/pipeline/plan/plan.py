@@ -56,14 +56,14 @@ class PlannedVideo(Video):
 
     @functools.cached_property
     def steps(self) -> dict[tuple[str, str], Step]:
-        """All its steps by stage and name. Of flows that differ only in their batch, the largest one counts."""
+        """All its steps by stage and name. Of flows that differ only in their batch, the largest chosen one counts."""
         steps = [step for wanted in self.wanted.values() for last in wanted for step in last.with_inputs()]
         steps += [self.chain.networks(step) for step in steps if step.stage.name == "long_tracks"]
         steps += [
             self.chain.frames,
             *([self.chain.cuts()] if self._videos.is_split(self.name) and not self.shot else []),
         ]
-        steps.sort(key=lambda step: getattr(step.options, "batch", 0) if step.stage.name == "flow" else 0)
+        steps.sort(key=lambda step: (getattr(step.options, "batch", 0) or 0) if step.stage.name == "flow" else 0)
         return {(step.stage.name, step.name): step for step in steps if step.video is self}
 
     @property
