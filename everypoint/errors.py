@@ -93,6 +93,11 @@ def is_stop(error: BaseException) -> bool:
     return isinstance(error, SystemExit) and error.code in (EXIT_INTERRUPTED, EXIT_TRY_AGAIN)
 
 
+def first_line(error: BaseException) -> str:
+    """The first line of an error's message, or its type if it has none."""
+    return str(error).strip().partition("\n")[0] or type(error).__name__
+
+
 def shown(text: object) -> str:
     """Text that is safe in a one-line message, with control characters and undecodable bytes escaped."""
     return "".join(c if c.isprintable() else c.encode("unicode_escape", "backslashreplace").decode() for c in str(text))

@@ -68,7 +68,7 @@ def measure(name: str, overrides: dict[str, Any], device: str, repeats: int) -> 
         torch.cuda.reset_peak_memory_stats()
     trainer, by_phase, minutes = trainer_of(name, overrides, device), [], 0.0
     with products_in(trainer.options.matmul, device):
-        compiling = seconds_of(trainer.check_backend, device)
+        compiling = seconds_of(trainer.accelerate, device)
         for phase in phases(trainer):
             run = functools.partial(_run_steps, trainer)
             run(phase[:WARM_UP])

@@ -117,7 +117,7 @@ def optimize(
         trainer.model.video, trainer.model.preset = meta, name
         trainer.model.plugin_code = installed_code(preset.model)
         check_reloading(trainer.model)
-        trainer.check_backend()  # on the initial weights: near an optimum, rounding decides a gradient's direction
+        trainer.accelerate()  # on the initial weights: near an optimum, rounding decides a gradient's direction
         if start:
             _start_from(start, trainer, meta)
         every = preset.optimize.score_every

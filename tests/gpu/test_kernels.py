@@ -1,10 +1,6 @@
-"""Each Triton kernel against its plain form in float64, in values and gradients.
-
-tests/unit/motion/backends/test_interpreted.py also runs this file on a CPU, in Triton's interpreter.
-"""
+"""Each Triton kernel against its plain form in float64, in values and gradients."""
 
 import itertools
-import os
 
 import pytest
 import torch
@@ -13,21 +9,9 @@ from everypoint.motion.backends.cuda import Cuda
 from everypoint.motion.layers.gabor import Gabor, gabor_filter
 from everypoint.motion.layers.grids import rectified_sum
 from everypoint.motion.layers.linear import Layer, perceptron
+from tests.gpu.triton_device import DEVICE, INTERPRETED, MARKS
 
-INTERPRETED = bool(os.environ.get("TRITON_INTERPRET"))
-DEVICE = "cpu" if INTERPRETED else "cuda"
-pytestmark = [
-    pytest.mark.gpu,
-    pytest.mark.skipif(not (INTERPRETED or torch.cuda.is_available()), reason="there is no CUDA device"),
-]
-
-
-@pytest.fixture(autouse=True)
-def types_of_numpy(monkeypatch):
-    """The interpreter computes with numpy, which has no bfloat16."""
-    if INTERPRETED:
-        monkeypatch.setattr("everypoint.motion.backends.kernels.perceptron.GRADIENT", torch.float16)
-        monkeypatch.setattr("everypoint.motion.backends.kernels.gabor.RESULT", torch.float16)
+pytestmark = MARKS
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, BinaryIO
 
 from everypoint.base.artifacts.read_errors import is_transient, retried
 from everypoint.base.artifacts.window_models import has_windows
-from everypoint.errors import AssetError, some
+from everypoint.errors import AssetError, first_line, some
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -82,8 +82,7 @@ def _is_safetensors(path: str | os.PathLike[str]) -> bool:
 
 def first_sentence(error: Exception) -> str:
     """The first sentence of an error. In the next ones torch recommends unsafe loading."""
-    text = str(error).strip().splitlines()[0] if str(error).strip() else type(error).__name__
-    return text.split(". ")[0]
+    return first_line(error).split(". ")[0]
 
 
 def _unwrapped(content: Any) -> dict[str, Any]:

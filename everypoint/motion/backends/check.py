@@ -9,7 +9,7 @@ import torch
 from torch import Tensor
 from torch.utils.checkpoint import checkpoint
 
-from everypoint.motion.backends.plain import Backend
+from everypoint.motion.backends.base import Backend
 from everypoint.motion.layers.operations import run_by
 
 # Rounding flips a few rectifiers and signs of residuals, which moves gradients far more than losses.
@@ -17,7 +17,12 @@ LOSS_TOLERANCE, GRADIENT_TOLERANCE = 0.02, 0.25  # relative
 NOISE = 0.01  # standard deviation, about that of a few steps
 NEGLIGIBLE = 1e-3  # share of all losses or gradients below which the error of one is measured against that share
 
-type Losses = Callable[[], dict[str, Tensor]]
+
+class Trial(NamedTuple):
+    """The losses of one batch, and the parameters that they train."""
+
+    losses: Callable[[], dict[str, Tensor]]
+    parameters: Mapping[str, Tensor]
 
 
 class Deviation(NamedTuple):
@@ -43,13 +48,13 @@ class Deviations(NamedTuple):
         return None
 
 
-def deviations(backend: Backend, losses: Losses, parameters: Mapping[str, Tensor]) -> Deviations:
-    """Compute ``losses`` with both back ends. This compiles the fast one, and changes no parameter."""
+def deviations(backend: Backend, trial: Trial) -> Deviations:
+    """Compute a trial with both back ends. This compiles the fast one, and changes no parameter."""
     # The plain step stores several times as much as the fast one, so it computes its operations again instead.
     frugal = run_by(functools.partial(checkpoint, use_reentrant=False, preserve_rng_state=False))
-    with _perturbed(list(parameters.values())):
-        found_terms, found_gradients = _evaluated(backend.step(), losses, parameters)
-        terms, gradients = _evaluated(frugal, losses, parameters)
+    with _perturbed(list(trial.parameters.values())):
+        found_terms, found_gradients = _evaluated(backend.step(), trial)
+        terms, gradients = _evaluated(frugal, trial)
     return Deviations(_largest(found_terms, terms), _largest(found_gradients, gradients))
 
 
@@ -67,9 +72,10 @@ def _perturbed(parameters: list[Tensor]) -> Iterator[None]:
 
 
 def _evaluated(
-    step: contextlib.AbstractContextManager[None], losses: Losses, parameters: Mapping[str, Tensor]
+    step: contextlib.AbstractContextManager[None], trial: Trial
 ) -> tuple[dict[str, Tensor], dict[str, Tensor]]:
     """The terms of the loss, and the gradients of their sum."""
+    losses, parameters = trial
     with step:
         terms = losses()
     gradients = torch.autograd.grad(sum(terms.values()), list(parameters.values()), materialize_grads=True)

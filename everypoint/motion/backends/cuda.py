@@ -14,7 +14,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
-from everypoint.motion.backends.plain import Backend
+from everypoint.motion.backends.base import Backend
 from everypoint.motion.layers.gabor import Gabor, gabor_filter
 from everypoint.motion.layers.grids import rectified_sum
 from everypoint.motion.layers.linear import Layer, hidden_layer, perceptron
@@ -28,8 +28,6 @@ VARIANTS = 64  # of one operation that a process may compile; beyond them, it ru
 
 class Cuda(Backend):
     """Without ``narrow``, the hidden layers keep the arithmetic ``matmul`` of all other products."""
-
-    is_plain = False
 
     def __init__(self, matmul: str, *, narrow: bool) -> None:
         super().__init__("float16" if narrow else matmul)

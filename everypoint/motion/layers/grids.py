@@ -52,7 +52,7 @@ def bilinear_rows(table: Tensor, rows: Tensor, fa: Tensor, fb: Tensor) -> Tensor
 
 @operation
 def rectified_sum(table: Tensor, rows: Tensor, weights: Tensor, slope: float) -> Tensor:
-    """For each of N points, the sum of K ``rows`` [K, N] of a table times ``weights`` [K, N], after a leaky rectifier."""
+    """The sums [N, C] of some ``rows`` [K, N] of a table times ``weights`` [K, N], after a leaky rectifier."""
     return F.leaky_relu_(F.embedding_bag(rows.T, table, mode="sum", per_sample_weights=weights.T), slope)
 
 

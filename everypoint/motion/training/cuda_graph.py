@@ -20,7 +20,7 @@ from typing import Any
 import torch
 from torch import Tensor
 
-from everypoint.errors import ResourceError, TrainingError
+from everypoint.errors import ResourceError, TrainingError, first_line
 
 logger = logging.getLogger(__name__)
 WARM_UP = 3  # steps of a phase before it is recorded
@@ -166,11 +166,6 @@ class CapturedStep:
 def _first_failure(error: BaseException) -> BaseException:
     """The error within a recording. Ending that recording then raises a second one, which names no cause."""
     return error.__context__ if error.__context__ and "previous error during capture" in str(error) else error
-
-
-def first_line(error: BaseException) -> str:
-    """The first line of an error's message, or its type if it has none."""
-    return str(error).strip().partition("\n")[0] or type(error).__name__
 
 
 def captured_step(work: Work, choice: str, device: torch.device) -> CapturedStep | None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
@@ -12,18 +11,16 @@ from torch import Tensor, nn
 
 from everypoint.base.numerics.reproducible import subnormals_flushed
 from everypoint.config.optimize import OptimizeOptions
-from everypoint.errors import ResourceError
+from everypoint.errors import ResourceError, first_line
 from everypoint.motion import backends
-from everypoint.motion.backends.check import Deviations, deviations
+from everypoint.motion.backends.check import Trial
 from everypoint.motion.inference.pixel_map import PixelMap
 from everypoint.motion.training import schedules
 from everypoint.motion.training.adam import Adam
 from everypoint.motion.training.batches import Batch
-from everypoint.motion.training.cuda_graph import captured_step, first_line
+from everypoint.motion.training.cuda_graph import captured_step
 from everypoint.motion.training.moving import errors_by_motion
 from everypoint.motion.training.plugins import TrainingPlugins
-
-logger = logging.getLogger(__name__)
 
 
 class StepSettings(NamedTuple):
@@ -76,7 +73,7 @@ class Trainer:
         self.rates: Sequence[float] = self._base_rates  # of the last step
         self.plugins = TrainingPlugins(options, sampler, model)
         self.last_phase: Any = None
-        self.backend = backends.choose(options, self.device)
+        self.backend = backends.plain(options, self.device)
         self.captured = captured_step(self._from_tensors, self.plugins.capture(), self.device)  # None: no graphs
 
     # ------------------------------------------------------------------------------------------------ the step
@@ -143,39 +140,19 @@ class Trainer:
 
     # --------------------------------------------------------------------------------------------- the back end
 
-    def check_backend(self) -> None:
-        """Compile a fast back end, and change to the plain one if that fails or if the two disagree.
+    def accelerate(self) -> None:
+        """Change to a faster back end, if the options ask for one and it passes its check on :meth:`trial`."""
+        self.backend = backends.choose(self.options, self.device, self.trial())
 
-        Raises :class:`ResourceError` instead if ``optimize.compile`` is ``always``.
-        """
-        if self.backend.is_plain:
-            return
-        try:
-            complaint = self.deviations().complaint
-        except torch.OutOfMemoryError:  # the plain step needs more
-            raise
-        except Exception as error:  # noqa: BLE001 - compilers raise many types; a fault of ours recurs in a plain step
-            logger.debug("the compiled step has failed", exc_info=error)
-            complaint = f"it does not compile here ({first_line(error)})"
-        if complaint is None:
-            logger.info("the compiled step in %s agrees with the plain one", self.backend.arithmetic)
-            return
-        if self.options.compile == "always":
-            raise ResourceError("the compiled step cannot be used", complaint, "set optimize.compile: auto")
-        logger.warning("the fit goes on with the plain step, which is slower than the compiled one: %s", complaint)
-        self.backend = backends.Backend(self.options.matmul)
-
-    def deviations(self) -> Deviations:
-        """How far the back end is from the plain one, with the first batch and the loss terms of the last step."""
-        last = self.plan(self.options.steps - 1)
-        given, plan = self.draw(0), self.plan(0)._replace(weights=last.weights)
-        trained = {name: values for name, values in self.model.named_parameters() if values.requires_grad}
+    def trial(self) -> Trial:
+        """The losses on which back ends are compared: those of the last step, for the first batch."""
 
         def losses() -> dict[str, Tensor]:
             with self.plugins.during(0):
-                return self.losses(given, plan)[0]
+                weights = self.plan(self.options.steps - 1).weights
+                return self.losses(self.draw(0), self.plan(0)._replace(weights=weights))[0]
 
-        return deviations(self.backend, losses, trained)
+        return Trial(losses, {name: values for name, values in self.model.named_parameters() if values.requires_grad})
 
     def release(self) -> None:
         """Free the memory of the recorded step. A later step is recorded again."""

@@ -12,6 +12,7 @@ import numpy as np
 import torch
 
 from everypoint.base.artifacts.weights import first_sentence
+from everypoint.config.optimize import LONG_FIT_STEPS
 from everypoint.errors import EverypointError, MissingPackageError, ResourceError
 from everypoint.interfaces.commands.check.findings import Finding
 from everypoint.interfaces.commands.check.networks import NETWORKS
@@ -129,4 +130,6 @@ def _training(name: str, scene: TinyScene, device: torch.device, graphs: bool) -
         return Finding("failed", "", text)
     times = f"{1e3 * replayed.step_seconds:.0f} ms per step ({1e3 * plain.step_seconds:.0f} without)"
     whole = f"{replayed.steps:,} steps take {replayed.steps * replayed.step_seconds / 60:.1f} min"
+    if replayed.steps >= LONG_FIT_STEPS:
+        whole += ", and less once they are compiled"
     return Finding("ok", "", f"graph within {losses:.0e} of plain steps; {times}, {_peak()}; {whole}")

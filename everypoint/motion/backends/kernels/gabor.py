@@ -53,21 +53,21 @@ def _launch(kernel: Any, shape: torch.Size, *tensors: Tensor | None) -> None:
 
 
 @triton.jit
-def _vectors(table, index, mask):
+def _vectors(table: tl.tensor, index: tl.tensor, mask: tl.tensor) -> tuple[tl.tensor, ...]:
     """The three columns of some rows of a table [N, 3]."""
     first = table + 3 * index
     return tl.load(first, mask, other=0.0), tl.load(first + 1, mask, other=0.0), tl.load(first + 2, mask, other=0.0)
 
 
 @triton.jit
-def _add_vectors(table, index, mask, x, y, z):
+def _add_vectors(table: tl.tensor, index: tl.tensor, mask: tl.tensor, x: tl.tensor, y: tl.tensor, z: tl.tensor) -> None:
     tl.atomic_add(table + 3 * index, x, mask, sem="relaxed")
     tl.atomic_add(table + 3 * index + 1, y, mask, sem="relaxed")
     tl.atomic_add(table + 3 * index + 2, z, mask, sem="relaxed")
 
 
 @triton.jit
-def _sine_and_cosine(angle):
+def _sine_and_cosine(angle: tl.tensor) -> tuple[tl.tensor, tl.tensor]:
     """The GPU's own instructions err by 1e-6 within one turn, which is less than the rounding of a large angle."""
     angle -= TURN * tl.floor(angle * (1 / TURN) + 0.5)
     if HARDWARE_SINES:
@@ -80,20 +80,20 @@ def _sine_and_cosine(angle):
 
 @triton.jit
 def _forward_kernel(
-    points,
-    gain,
-    weight,
-    bias,
-    mu,
-    gamma,
-    out,
-    rows,
+    points: tl.tensor,
+    gain: tl.tensor,
+    weight: tl.tensor,
+    bias: tl.tensor,
+    mu: tl.tensor,
+    gamma: tl.tensor,
+    out: tl.tensor,
+    rows: tl.tensor,
     FILTERS: tl.constexpr,
     ROWS: tl.constexpr,
     TILE_ROWS: tl.constexpr,
     TILE_FILTERS: tl.constexpr,
     STAGES: tl.constexpr,
-):
+) -> None:
     filters = tl.program_id(1) * TILE_FILTERS + tl.arange(0, TILE_FILTERS)
     column = filters[None, :]
     exists = filters < FILTERS
@@ -116,26 +116,26 @@ def _forward_kernel(
 
 @triton.jit
 def _backward_kernel(
-    points,
-    gain,
-    weight,
-    bias,
-    mu,
-    gamma,
-    grad,
-    of_points,
-    of_gain,
-    of_weight,
-    of_bias,
-    of_mu,
-    of_gamma,
-    rows,
+    points: tl.tensor,
+    gain: tl.tensor,
+    weight: tl.tensor,
+    bias: tl.tensor,
+    mu: tl.tensor,
+    gamma: tl.tensor,
+    grad: tl.tensor,
+    of_points: tl.tensor,
+    of_gain: tl.tensor,
+    of_weight: tl.tensor,
+    of_bias: tl.tensor,
+    of_mu: tl.tensor,
+    of_gamma: tl.tensor,
+    rows: tl.tensor,
     FILTERS: tl.constexpr,
     ROWS: tl.constexpr,
     TILE_ROWS: tl.constexpr,
     TILE_FILTERS: tl.constexpr,
     STAGES: tl.constexpr,
-):
+) -> None:
     filters = tl.program_id(1) * TILE_FILTERS + tl.arange(0, TILE_FILTERS)
     column = filters[None, :]
     exists = filters < FILTERS

@@ -146,18 +146,18 @@ def _layer(
 
 @triton.jit
 def _layer_kernel(
-    x,
-    matrix,
-    out,
-    addend,
-    gate,
-    rows,
-    x_row_stride,
-    x_inner_stride,
-    matrix_inner_stride,
-    matrix_column_stride,
-    out_row_stride,
-    out_column_stride,
+    x: tl.tensor,
+    matrix: tl.tensor,
+    out: tl.tensor,
+    addend: tl.tensor,
+    gate: tl.tensor,
+    rows: tl.tensor,
+    x_row_stride: tl.tensor,
+    x_inner_stride: tl.tensor,
+    matrix_inner_stride: tl.tensor,
+    matrix_column_stride: tl.tensor,
+    out_row_stride: tl.tensor,
+    out_column_stride: tl.tensor,
     SHARING: tl.constexpr,
     SLOPE: tl.constexpr,
     INNER: tl.constexpr,
@@ -165,7 +165,7 @@ def _layer_kernel(
     TILE_ROWS: tl.constexpr,
     TILE_COLUMNS: tl.constexpr,
     TILE_INNER: tl.constexpr,
-):
+) -> None:
     # Successive programs share their rows, so that all but one find them in the cache.
     across = tl.cdiv(COLUMNS, TILE_COLUMNS)
     first_row = (tl.program_id(0) // across).to(tl.int64) * TILE_ROWS
@@ -225,23 +225,23 @@ def _add_gradients(x: Tensor, grad: Tensor, into: Layer) -> None:
 
 @triton.jit
 def _gradients_kernel(
-    x,
-    grad,
-    of_weight,
-    of_bias,
-    rows,
+    x: tl.tensor,
+    grad: tl.tensor,
+    of_weight: tl.tensor,
+    of_bias: tl.tensor,
+    rows: tl.tensor,
     ROWS_PER_PROGRAM: tl.constexpr,
-    x_row_stride,
-    x_input_stride,
-    grad_row_stride,
-    grad_output_stride,
+    x_row_stride: tl.tensor,
+    x_input_stride: tl.tensor,
+    grad_row_stride: tl.tensor,
+    grad_output_stride: tl.tensor,
     TYPE: tl.constexpr,
     INPUTS: tl.constexpr,
     OUTPUTS: tl.constexpr,
     TILE_INPUTS: tl.constexpr,
     TILE_OUTPUTS: tl.constexpr,
     TILE_ROWS: tl.constexpr,
-):
+) -> None:
     source = tl.program_id(0) * TILE_INPUTS + tl.arange(0, TILE_INPUTS)
     target = tl.program_id(1) * TILE_OUTPUTS + tl.arange(0, TILE_OUTPUTS)
     total = tl.zeros((TILE_INPUTS, TILE_OUTPUTS), tl.float32)

@@ -55,17 +55,17 @@ def _launch(kernel: Any, slope: float, table: Tensor, rows: Tensor, *others: Ten
 
 @triton.jit
 def _forward_kernel(
-    table,
-    rows,
-    weights,
-    out,
-    points,
+    table: tl.tensor,
+    rows: tl.tensor,
+    weights: tl.tensor,
+    out: tl.tensor,
+    points: tl.tensor,
     SLOPE: tl.constexpr,
     TERMS: tl.constexpr,
     WIDTH: tl.constexpr,
     TILE_POINTS: tl.constexpr,
     TILE_WIDTH: tl.constexpr,
-):
+) -> None:
     index = (tl.program_id(0) * TILE_POINTS + tl.arange(0, TILE_POINTS)).to(tl.int64)
     point, column = index[:, None], tl.arange(0, TILE_WIDTH)[None, :]
     inside = (point < points) & (column < WIDTH)
@@ -79,22 +79,22 @@ def _forward_kernel(
 
 @triton.jit
 def _backward_kernel(
-    table,
-    rows,
-    weights,
-    out,
-    grad,
-    of_table,
-    of_weights,
-    size,
+    table: tl.tensor,
+    rows: tl.tensor,
+    weights: tl.tensor,
+    out: tl.tensor,
+    grad: tl.tensor,
+    of_table: tl.tensor,
+    of_weights: tl.tensor,
+    size: tl.tensor,
     COPIES: tl.constexpr,
-    points,
+    points: tl.tensor,
     SLOPE: tl.constexpr,
     TERMS: tl.constexpr,
     WIDTH: tl.constexpr,
     TILE_POINTS: tl.constexpr,
     TILE_WIDTH: tl.constexpr,
-):
+) -> None:
     index = (tl.program_id(0) * TILE_POINTS + tl.arange(0, TILE_POINTS)).to(tl.int64)
     point, column = index[:, None], tl.arange(0, TILE_WIDTH)[None, :]
     inside = (point < points) & (column < WIDTH)

@@ -6,8 +6,6 @@ import contextlib
 class Backend:
     """Plain torch. ``arithmetic`` names the type in which the hidden layers multiply."""
 
-    is_plain = True
-
     def __init__(self, arithmetic: str) -> None:
         self.arithmetic = arithmetic
 
