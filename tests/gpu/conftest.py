@@ -11,3 +11,4 @@ def as_the_interpreter_needs(monkeypatch):
         monkeypatch.setattr("everypoint.motion.backends.kernels.perceptron.GRADIENT", torch.float16)
         monkeypatch.setattr("everypoint.motion.backends.kernels.gabor.RESULT", torch.float16)
         monkeypatch.setattr("everypoint.motion.layers.couplings.COMPILED", ())
+        monkeypatch.setattr(torch.backends.mkldnn, "enabled", False)

@@ -72,8 +72,7 @@ def test_a_row_has_the_same_bits_in_any_batch(normal):
 @pytest.mark.parametrize(("rows", "filters", "has_gain"), [(300, 512, True), (515, 72, False)])
 def test_gabor_filter(rows, filters, has_gain, normal):
     def filtered(x, weight, bias, mu, gamma, gain=None):
-        square = torch.cat([x, x.square().sum(-1, keepdim=True)], -1)
-        return gabor_filter(x, square, Gabor(weight, bias, mu, gamma), gain)
+        return gabor_filter(x, Gabor(weight, bias, mu, gamma), gain)
 
     parameters = [60 * normal(filters, 3), normal(filters), normal(filters, 3) / 2, normal(filters).abs()]
     gain = [normal(rows, 1, filters)] if has_gain else []

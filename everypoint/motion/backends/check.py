@@ -1,32 +1,34 @@
-"""Compares a fast back end with the plain one, by the losses and the gradients of one batch."""
+"""Compares a fast back end with the plain one: the losses of a whole step, and the gradients of each operation in it.
 
-import contextlib
-import functools
-from collections.abc import Callable, Iterator, Mapping
-from typing import NamedTuple
+The gradients of a whole step would tell little. Those of the way into the canonical space and of the way back nearly
+cancel, so that any rounding to 11 bits, also that of TF32, changes some of them by more than their size.
+"""
+
+import gc
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple
 
 import torch
 from torch import Tensor
-from torch.utils.checkpoint import checkpoint
+from torch.utils._pytree import tree_leaves, tree_map_only
 
 from everypoint.motion.backends.base import Backend
 from everypoint.motion.layers.operations import run_by
 
-# Rounding flips a few rectifiers and signs of residuals, which moves gradients far more than losses.
-LOSS_TOLERANCE, GRADIENT_TOLERANCE = 0.02, 0.25  # relative
-NOISE = 0.01  # standard deviation, about that of a few steps
-NEGLIGIBLE = 1e-3  # share of all losses or gradients below which the error of one is measured against that share
+# Rounding flips one rectifier in some thousands, which moves gradients by the root of that share.
+LOSS_TOLERANCE, GRADIENT_TOLERANCE = 0.02, 0.2  # relative
+NEGLIGIBLE = 0.01  # an error is measured against at least this share of all losses, or of an operation's gradients
 
 
 class Trial(NamedTuple):
     """The losses of one batch, and the parameters that they train."""
 
     losses: Callable[[], dict[str, Tensor]]
-    parameters: Mapping[str, Tensor]
+    parameters: list[Tensor]
 
 
 class Deviation(NamedTuple):
-    """The largest relative error among some tensors, and the name of that tensor."""
+    """The largest relative error, and the loss or operation that has it."""
 
     name: str
     error: float
@@ -49,42 +51,60 @@ class Deviations(NamedTuple):
 
 
 def deviations(backend: Backend, trial: Trial) -> Deviations:
-    """Compute a trial with both back ends. This compiles the fast one, and changes no parameter."""
-    # The plain step stores several times as much as the fast one, so it computes its operations again instead.
-    frugal = run_by(functools.partial(checkpoint, use_reentrant=False, preserve_rng_state=False))
-    with _perturbed(list(trial.parameters.values())):
-        found_terms, found_gradients = _evaluated(backend.step(), trial)
-        terms, gradients = _evaluated(frugal, trial)
-    return Deviations(_largest(found_terms, terms), _largest(found_gradients, gradients))
+    """Compute a trial with both back ends. That compiles the fast one, and needs less memory than a step."""
+    of_gradients = [Deviation("nothing", 0.0)]
+
+    def comparing(operation: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
+        given, parameters = (arguments, options), trial.parameters
+        with backend.step():
+            result, found = _with_gradients(operation, tree_map_only(Tensor, _leaf, given), parameters)
+        if found:
+            widened = tree_map_only(
+                Tensor, lambda tensor: _leaf(tensor.float() if _is_narrow(tensor) else tensor), given
+            )
+            _, expected = _with_gradients(operation, widened, parameters)
+            of_gradients.append(Deviation(operation.__qualname__, max(_errors(found, expected))))
+        return tree_map_only(Tensor, _leaf, result)
+
+    with run_by(comparing):
+        terms = {name: term.detach() for name, term in trial.losses().items()}
+    with torch.no_grad():
+        plain = trial.losses()
+    of_losses = map(Deviation, plain, _errors([terms[name] for name in plain], list(plain.values())))
+    gc.collect()  # a leftover autograd graph would tie the parameters to this stream, and so spoil a recording
+    return Deviations(*(max(of, key=lambda deviation: deviation.error) for of in (of_losses, of_gradients)))
 
 
-@contextlib.contextmanager
-def _perturbed(parameters: list[Tensor]) -> Iterator[None]:
-    """Add noise within a block. A new model may have residuals of zero, whose signs rounding alone would decide."""
-    generator, before = torch.Generator().manual_seed(0), [values.detach().clone() for values in parameters]
-    try:
-        for values in parameters:
-            values.detach().add_(torch.randn(values.shape, generator=generator).to(values.device), alpha=NOISE)
-        yield
-    finally:
-        for values, original in zip(parameters, before, strict=True):
-            values.detach().copy_(original)
+def _leaf(tensor: Tensor) -> Tensor:
+    """A tensor without its history."""
+    return tensor.detach().requires_grad_(tensor.requires_grad)
 
 
-def _evaluated(
-    step: contextlib.AbstractContextManager[None], trial: Trial
-) -> tuple[dict[str, Tensor], dict[str, Tensor]]:
-    """The terms of the loss, and the gradients of their sum."""
-    losses, parameters = trial
-    with step:
-        terms = losses()
-    gradients = torch.autograd.grad(sum(terms.values()), list(parameters.values()), materialize_grads=True)
-    return {name: term.detach() for name, term in terms.items()}, dict(zip(parameters, gradients, strict=True))
+def _is_narrow(tensor: Tensor) -> bool:
+    return tensor.is_floating_point() and tensor.itemsize < 4
 
 
-def _largest(found: Mapping[str, Tensor], expected: Mapping[str, Tensor]) -> Deviation:
-    sizes = torch.stack([values.norm() for values in expected.values()])
-    errors = torch.stack([(found[name] - values).norm() for name, values in expected.items()])
+def _trainable(values: Any) -> list[Tensor]:
+    return [value for value in tree_leaves(values) if isinstance(value, Tensor) and value.requires_grad]
+
+
+def _with_gradients(
+    operation: Callable[..., Any], given: tuple[Any, Any], parameters: list[Tensor]
+) -> tuple[Any, Sequence[Tensor]]:
+    """The result of a call, and the gradients of its arguments and of the parameters in a fixed random direction."""
+    arguments, options = given
+    result = operation(*arguments, **options)
+    if not (outputs := _trainable(result)):
+        return result, ()
+    device = outputs[0].device
+    generator = torch.Generator(device).manual_seed(0)
+    direction = [torch.randn(output.shape, generator=generator, device=device).to(output.dtype) for output in outputs]
+    return result, torch.autograd.grad(outputs, _trainable(given) + parameters, direction, materialize_grads=True)
+
+
+def _errors(found: Sequence[Tensor], expected: Sequence[Tensor]) -> list[float]:
+    """The relative error of each tensor; infinite where one is not finite."""
+    sizes = torch.stack([values.norm() for values in expected])
+    errors = torch.stack([(mine - values).norm() for mine, values in zip(found, expected, strict=True)])
     floor = NEGLIGIBLE * sizes.norm() + torch.finfo(sizes.dtype).tiny
-    shares = (errors / sizes.maximum(floor)).nan_to_num(nan=torch.inf).tolist()
-    return max(map(Deviation, expected, shares), key=lambda deviation: deviation.error)
+    return (errors / sizes.maximum(floor)).nan_to_num(nan=torch.inf, posinf=torch.inf).tolist()

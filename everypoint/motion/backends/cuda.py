@@ -69,11 +69,11 @@ class _Step:
         return F.linear(x.to(RESULT), weight.to(RESULT), bias.to(RESULT))
 
     @staticmethod
-    def _gabor_filter(x: Tensor, square: Tensor, gabor: Gabor, gain: Tensor | None = None) -> Tensor:
+    def _gabor_filter(x: Tensor, gabor: Gabor, gain: Tensor | None = None) -> Tensor:
         from everypoint.motion.backends.kernels import gabor as kernel
 
         if x.shape[-1] != 3:  # encoded points
-            return run_compiled(gabor_filter, x, square, gabor, gain)
+            return run_compiled(gabor_filter, x, gabor, gain)
         return kernel.gabor_filter(x, gabor, gain)
 
     @staticmethod

@@ -100,14 +100,13 @@ class Bijection(Chain):
 
     def couple(self, block: int, value: Tensor, kept: Tensor, frame: Tensor, parts: Parts, inverse: bool) -> Tensor:
         """See :meth:`Chain.couple`."""
-        at_once = POINTS_AT_ONCE if value.device.type == "cpu" else max(len(value), 1)
-        table, *network = parts[block]
-        layers, moved = [Layer(*network[:2]), Layer(*network[2:])], []
-        for values, others, frames in zip(value.split(at_once), kept.split(at_once), frame.split(at_once), strict=True):
-            rows, weights = self._look_ups(others, frames, table.dtype)
-            raw = perceptron(rectified_sum(table, rows, weights, SLOPE), layers, SLOPE)
-            moved.append(self._moved(values, raw, inverse))
-        return torch.cat(moved) if len(moved) > 1 else moved[0]
+        if value.is_cpu and len(value) > POINTS_AT_ONCE:
+            pieces = zip(*(values.split(POINTS_AT_ONCE) for values in (value, kept, frame)), strict=True)
+            return torch.cat([self.couple(block, *piece, parts, inverse) for piece in pieces])
+        own = parts[block]
+        hidden = rectified_sum(own.table, *self._look_ups(kept, frame, own.table.dtype), SLOPE)
+        raw = perceptron(hidden, [Layer(own.middle, own.middle_bias), Layer(own.last, own.last_bias)], SLOPE)
+        return self._moved(value, raw, inverse)
 
     @operation
     def _look_ups(self, kept: Tensor, frame: Tensor, dtype: torch.dtype) -> tuple[Tensor, Tensor]:

@@ -19,11 +19,12 @@ class Gabor(NamedTuple):
 
 
 @operation
-def gabor_filter(x: Tensor, square: Tensor, gabor: Gabor, gain: Tensor | None = None) -> Tensor:
+def gabor_filter(x: Tensor, gabor: Gabor, gain: Tensor | None = None) -> Tensor:
     """sin(W x + b) exp(-gamma |x - mu|^2 / 2) at ``x`` [..., D], times ``gain`` [..., C] if there is one.
 
-    ``square`` [..., D + 1] is (x, |x|^2). The exponent is linear in it, so one matrix product computes it.
+    The exponent is linear in (x, |x|^2), so one matrix product computes it.
     """
+    square = torch.cat([x, x.square().sum(-1, keepdim=True)], -1)
     gamma = gabor.gamma[:, None]
     factors = torch.cat([gamma * gabor.mu, -0.5 * gamma], -1)
     exponent = dense(square, factors, -0.5 * gabor.gamma * gabor.mu.square().sum(-1))

@@ -46,9 +46,9 @@ class GaborFilter(nn.Module):
         self.mu = nn.Parameter(_uniform((outputs, inputs), 1.0, generator))
         self.gamma = nn.Parameter(gamma * wider)
 
-    def forward(self, x: Tensor, square: Tensor, gain: Tensor | None = None) -> Tensor:
-        """Filter values [..., outputs] at ``x`` [..., inputs], times ``gain``; ``square`` is (x, |x|^2)."""
-        return gabor_filter(x, square, Gabor(self.weight, self.bias, self.mu, self.gamma), gain)
+    def forward(self, x: Tensor, gain: Tensor | None = None) -> Tensor:
+        """Filter values [..., outputs] at ``x`` [..., inputs], times ``gain``."""
+        return gabor_filter(x, Gabor(self.weight, self.bias, self.mu, self.gamma), gain)
 
 
 class GaborNet(nn.Module):
@@ -86,10 +86,9 @@ class GaborNet(nn.Module):
 
     def forward(self, x: Tensor) -> Tensor:
         """Outputs [..., outputs] at ``x`` [..., inputs]."""
-        square = torch.cat([x, x.square().sum(-1, keepdim=True)], -1)
-        z = self.filters[0](x, square)
+        z = self.filters[0](x)
         for linear, gabor in zip(self.linears, self.filters[1:], strict=True):
-            z = gabor(x, square, hidden_layer(z, linear.weight, linear.bias))
+            z = gabor(x, hidden_layer(z, linear.weight, linear.bias))
         return perceptron(z, [self.last.layer], slope=0.0)
 
 

@@ -152,7 +152,7 @@ class Trainer:
                 weights = self.plan(self.options.steps - 1).weights
                 return self.losses(self.draw(0), self.plan(0)._replace(weights=weights))[0]
 
-        return Trial(losses, {name: values for name, values in self.model.named_parameters() if values.requires_grad})
+        return Trial(losses, [values for values in self.model.parameters() if values.requires_grad])
 
     def release(self) -> None:
         """Free the memory of the recorded step. A later step is recorded again."""

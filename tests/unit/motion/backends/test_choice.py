@@ -1,0 +1,111 @@
+"""Which back end a fit gets, and what happens if the fast one is wrong or does not compile."""
+
+import logging
+
+import pytest
+import torch
+
+from everypoint.config.optimize import LONG_FIT_STEPS, OptimizeOptions
+from everypoint.errors import ResourceError
+from everypoint.motion import backends
+from everypoint.motion.backends.check import Trial
+from everypoint.motion.layers.operations import operation, run_by
+from tests.unit.motion.training.made import same_state
+from tests.unit.motion.training.test_no_sync import trainer_of
+
+CUDA, CPU = torch.device("cuda"), torch.device("cpu")
+
+
+@operation
+def squares(values):
+    return values.square().sum()
+
+
+def trial():
+    large, small = torch.full((100,), 3.0, requires_grad=True), torch.ones(2, requires_grad=True)
+    return Trial(lambda: {"large": squares(large), "small": squares(small)}, [large, small])
+
+
+def faithful(function, *arguments, **options):
+    return function(*arguments, **options)
+
+
+@pytest.fixture
+def compile_by(monkeypatch):
+    """Replaces torch's compiler by a function of an operation and its arguments."""
+    return lambda runner: monkeypatch.setattr("everypoint.motion.backends.cuda.run_compiled", runner)
+
+
+@pytest.mark.parametrize(
+    ("options", "device", "kind", "arithmetic"),
+    [
+        ({}, CUDA, "Cuda", "float16"),
+        ({"precision": "float32"}, CUDA, "Cuda", "float32"),
+        ({"precision": "float32", "matmul": "tf32"}, CUDA, "Cuda", "tf32"),
+        ({"steps": LONG_FIT_STEPS - 1}, CUDA, "Backend", "float32"),
+        ({"steps": 5, "compile": "always"}, CUDA, "Cuda", "float16"),
+        ({"compile": "never", "matmul": "tf32"}, CUDA, "Backend", "tf32"),
+        ({"matmul": "tf32"}, CPU, "Backend", "float32"),
+    ],
+)
+def test_the_choice(options, device, kind, arithmetic, compile_by, caplog):
+    compile_by(faithful)
+    chosen = backends.choose(OptimizeOptions(**{"steps": LONG_FIT_STEPS} | options), device, trial())
+    assert (type(chosen).__name__, chosen.arithmetic) == (kind, arithmetic)
+    assert not [record for record in caplog.records if record.levelno >= logging.WARNING]
+
+
+def no_compiler(*_):
+    raise RuntimeError("Failed to find C compiler.\nPlease specify it")
+
+
+def wrong_slope(function, values):
+    return function(values if len(values) > 2 else 2 * values - values.detach())
+
+
+FAULTS = {
+    "it does not compile here (Failed to find C compiler.)": no_compiler,
+    "its loss large differs from the plain one by 10%": lambda f, x: f(x) * (1.1 if len(x) > 2 else 1),
+    "its loss large differs from the plain one by inf%": lambda f, x: f(x) * torch.nan,
+    "its gradient of squares differs from the plain one by 100%": wrong_slope,
+}
+
+
+@pytest.mark.parametrize("reason", FAULTS)
+def test_a_faulty_step_is_explained_and_not_used(reason, compile_by, caplog):
+    compile_by(FAULTS[reason])
+    chosen = backends.choose(OptimizeOptions(steps=LONG_FIT_STEPS), CUDA, trial())
+    assert (type(chosen), chosen.arithmetic) == (backends.Backend, "float32")
+    (warning,) = [record.message for record in caplog.records if record.levelno == logging.WARNING]
+    assert warning.endswith(reason)
+    with pytest.raises(ResourceError, match="set optimize.compile: auto") as raised:
+        backends.choose(OptimizeOptions(compile="always"), CUDA, trial())
+    assert raised.value.why == reason
+
+
+def test_a_cpu_refuses_to_compile():
+    with pytest.raises(ResourceError, match="it needs CUDA"):
+        backends.choose(OptimizeOptions(compile="always"), CPU, trial())
+
+
+@pytest.mark.slow_repeats
+@pytest.mark.parametrize("name", ["cadex", "omnimotion", "omnimotion-lite", "omnimotion-depth", "omnimotion-fast"])
+def test_the_check_changes_nothing_of_the_fit(name):
+    class Faithful(backends.Backend):
+        def step(self):
+            return run_by(faithful)
+
+    checked, unchecked = trainer_of(name), trainer_of(name)
+    found = backends.deviations(Faithful("float32"), checked.trial())
+    assert max(found.loss.error, found.gradient.error) < 1e-6
+    for step in range(2):
+        assert same_state(checked.step(step), unchecked.step(step))
+    assert same_state(checked.state(), unchecked.state())
+
+
+def test_a_runner_gets_only_the_outermost_operations_of_its_block():
+    outer, seen = operation(lambda values: squares(values) + 1), []
+    with run_by(lambda function, values: (seen.append(function), function(values))[1]):
+        assert outer(torch.ones(2)) == 3
+    squares(torch.ones(2))
+    assert seen == [outer]
