@@ -108,8 +108,16 @@ class Model:
 
     def loss_parameters(self, window: int = 0) -> dict[str, dict[str, Tensor]]:
         """The trained parameters and buffers of each plug-in loss, by their names. Each window has its own."""
-        single = self.network.window(window) if isinstance(self.network, WindowedModel) else self.network
-        return dict(single.loss_state or {})
+        return dict(self._window(window).loss_state or {})
+
+    def fitted_on(self, window: int = 0) -> list[dict[str, str]]:
+        """The ``device`` of the fit and the ``arithmetic`` of its hidden layers, and those of each resumption that
+        changed them. Models of earlier releases have no such record.
+        """
+        return list(self._window(window).fitted_on or [])
+
+    def _window(self, number: int) -> VideoModel:
+        return self.network.window(number) if isinstance(self.network, WindowedModel) else self.network
 
     def propagate(
         self,

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
 import threading
 
 import pytest
@@ -207,3 +209,22 @@ def test_callers_may_use_the_new_setting_of_precision(request):
     with full_precision():
         assert torch.conv2d(torch.ones(1, 1, 3, 3), torch.ones(1, 1, 3, 3)).item() == 9
     assert convolutions.fp32_precision == "ieee"
+
+
+@pytest.mark.slow
+def test_convolutions_follow_the_callers_general_setting_as_before_the_block():
+    """In a new process, since no setting of torch returns to its first state."""
+    program = """
+import torch
+from everypoint.base.numerics.reproducible import full_precision
+def followed():
+    torch.backends.fp32_precision = "ieee"
+    found = torch.backends.cudnn.conv.fp32_precision
+    torch.backends.fp32_precision = "none"
+    return found
+before = followed()
+with full_precision():
+    pass
+assert followed() == before
+"""
+    subprocess.run([sys.executable, "-c", program], check=True)

@@ -194,8 +194,9 @@ def test_calls_on_a_gpu_are_bounded_and_give_the_same(files, monkeypatch):
     assert len(steps) == 5
     monkeypatch.undo()
     backend._device = torch.device("cuda")
-    assert 1 < backend._together(30 * 52) < 100
-    assert backend._together(10**9) == 1
+    for free_bytes, frames in ((2**20, 1), (2**29, 3), (11 * 2**30, 8)):  # one frame takes 38 MB
+        with fake_cuda(free_bytes):
+            assert backend._together(30 * 52) == frames
 
 
 @pytest.mark.slow

@@ -49,7 +49,7 @@ def test_a_call_waits_only_for_its_result(weights, lookup):
 @pytest.mark.slow
 def test_the_next_group_is_queued_before_the_last_flows_of_one_are_read(weights):
     with fake_cuda():
-        session = Raft(weights=weights, iterations=1).open("cuda").open(FRAMES)
+        session = Raft(weights=weights, iterations=1, batch=1).open("cuda").open(FRAMES)
         with mock.patch.object(session._network, "pair_flows", wraps=session._network.pair_flows) as network:
             assert [network.call_count for _ in session.group_flows({0: [1], 1: [0]})] == [2, 2]
 

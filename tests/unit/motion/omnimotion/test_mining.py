@@ -39,6 +39,20 @@ def test_error_maps_of_the_next_frame_weight_the_matches_of_all_pairs():
     assert shares == pytest.approx([0.5, 0.8, 0.8, 0.2], abs=0.04)  # 3,000 draws, and a blurred border
 
 
+@pytest.mark.parametrize("mining", ["accumulated", "error-maps"])
+@pytest.mark.parametrize("error", [torch.nan, torch.inf])
+def test_errors_that_are_not_finite_give_valid_draws(mining, error):
+    """An invalid row would end a process's use of its GPU, before the fit could recover from its collapse."""
+    matches = camera_matches()
+    sampler = RaySampler(matches, RayDraws(hard_share=1, mining=mining), RUN)
+    if mining == "accumulated":
+        sampler.note_sweep(sampler.all_rows, torch.where(sampler.all_rows % 7 == 0, error, 1.0))
+    else:
+        sampler.update_maps_after(1, lambda rows: torch.where(rows % 7 == 0, error, 1.0))
+    assert sampler.state()["weight"].min() > 0
+    assert 0 <= sampler.draw(5).rows.min() <= sampler.draw(5).rows.max() < len(matches)
+
+
 def test_error_maps_need_neighbouring_frames():
     with pytest.raises(InputError, match="neighbouring frames"):
         RaySampler(camera_matches(gaps=(2,)), RayDraws(mining="error-maps"), RUN)
