@@ -70,10 +70,11 @@ def main() -> None:
     parser.add_argument(
         "--authors", default="", help="a checkout of OmniMotion's authors, to time its step beside ours"
     )
+    parser.add_argument("--steps", type=int, default=100_000, help="of the fit in the part whole-chain")
     parser.add_argument("--device", choices=["cuda", "cpu"], default="cuda")
     parser.add_argument("--tiny", action="store_true", help="the least of every part, to try the program itself")
     given = parser.parse_args()
-    settings = json.dumps({"device": given.device, "tiny": given.tiny, "authors": given.authors})
+    settings = json.dumps({name: getattr(given, name) for name in ("device", "tiny", "authors", "steps")})
     commands = {part: [sys.executable, "-m", "benchmarks.speed.gpu_parts", part, settings] for part in given.parts}
     print(measure(commands, 60 * given.minutes))
 

@@ -54,19 +54,19 @@ def before_the_fit(device: str, *, tiny: bool) -> Iterator[tuple[str, str]]:
     yield _first_jobs(_run("chain", config, device, tiny=tiny, further="--until matches").results)
 
 
-def whole(device: str, *, tiny: bool) -> Iterator[tuple[str, str]]:
+def whole(device: str, steps: int, *, tiny: bool) -> Iterator[tuple[str, str]]:
     """The time and the scores of `omnimotion`, beside those of chaining its flows."""
     chained = {"preset": "chain", "flow": load_preset("omnimotion").flow.model_dump(mode="json")}
     config = {
         "methods": ["omnimotion", "raft-chained"],
         "variants": {"raft-chained": chained},
-        "overrides": {"omnimotion": DINO | {"optimize": {"score_every": 10_000}}},
+        "overrides": {"omnimotion": DINO | {"optimize": {"steps": 6 if tiny else steps, "score_every": steps // 10}}},
         "overlay": {"enabled": True},
     }
     run = _run("whole-chain", config, device, tiny=tiny)
     yield "`snakemake` from the frames of judo to the report", f"{run.seconds / 60:.1f} min"
     yield _first_jobs(run.results)
-    yield "`optimize`, with compiling and 100,000 steps", f"{_job_seconds(run.results, 'optimize') / 60:.1f} min"
+    yield f"`optimize`, with compiling and {steps:,} steps", f"{_job_seconds(run.results, 'optimize') / 60:.1f} min"
     for method, title in (("omnimotion", "`omnimotion`"), ("raft-chained", "chained RAFT from the same flows")):
         scores = _scores(run.results, method)
         figures = (scores[name] for name in ("average_jaccard", "average_pts_within_thresh", "occlusion_accuracy"))

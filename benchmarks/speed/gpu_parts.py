@@ -23,6 +23,7 @@ class Settings(NamedTuple):
     device: str
     tiny: bool
     authors: str
+    steps: int
 
 
 def card(settings: Settings) -> Rows:
@@ -100,7 +101,7 @@ def chain(settings: Settings) -> Rows:
 def whole_chain(settings: Settings) -> Rows:
     """`omnimotion` with all its steps."""
     yield from card(settings)
-    yield from gpu_chain.whole(settings.device, tiny=settings.tiny)
+    yield from gpu_chain.whole(settings.device, settings.steps, tiny=settings.tiny)
 
 
 def fast_presets(settings: Settings) -> Rows:

@@ -81,11 +81,13 @@ def test_an_error_after_a_failed_recording_names_the_option():
 @pytest.mark.slow
 def test_a_fit_releases_its_graph_and_its_model_opens_on_a_cpu(tmp_path):
     with gpu_machine(), mock.patch.object(CudaGraph, "release") as release:
-        everypoint.fit(FRAMES, "motion-model", "cuda:0", options=OPTIONS).save(tmp_path / "model.pt")
+        model = everypoint.fit(FRAMES, "motion-model", "cuda:0", options=OPTIONS)
+        model.save(tmp_path / "model.pt")
+        expected = model.track(grid=3, refine=False).xy
     assert release.call_count == 1
     opened = everypoint.load_model(tmp_path / "model.pt", device="cpu")
     assert opened.fitted_on() == [{"device": "NVIDIA A100-SXM4-80GB", "arithmetic": "float32"}]
-    assert opened.map([[30.0, 30.0]], 0, 2)[0].tolist() == pytest.approx([32, 30], abs=0.5)
+    assert opened.track(grid=3, refine=False).xy == pytest.approx(expected, abs=0.01)
 
 
 @pytest.mark.slow
