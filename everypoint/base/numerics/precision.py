@@ -23,4 +23,4 @@ def dtype_for(precision: str, device: torch.device | str, *, tolerates_half: boo
 
 def _cpu_has_bfloat16() -> bool:
     native = torch.backends.mkldnn.enabled and getattr(torch.cpu, "_is_avx512_bf16_supported", bool)()
-    return native and not WINDOWS  # its kernels crash under Wine, where Windows is tested
+    return bool(native) and not WINDOWS  # its kernels crash under Wine, where Windows is tested

@@ -43,7 +43,7 @@ class _Step:
 
     def __init__(self, *, narrow: bool) -> None:
         self._packed: dict[tuple[int, bool], PackedLayers] = {}
-        self._kernels: dict[Callable[..., Any], Callable[..., Any]] = {rectified_sum: self._rectified_sum}
+        self._kernels: dict[object, Callable[..., Any]] = {rectified_sum: self._rectified_sum}
         if narrow:
             self._kernels[perceptron] = self._perceptron
             self._kernels[hidden_layer] = self._hidden_layer

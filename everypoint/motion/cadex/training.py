@@ -92,7 +92,8 @@ class CadexTrainer(Trainer):
     def losses(self, given: Given, plan: StepSettings) -> tuple[dict[str, Tensor], None]:
         """Weighted loss terms (scalars) of dense and long-range matches; errors are not noted."""
         long = given.long if "long_range" in plan.weights else None
-        batch = given.batch if long is None else Batch(*map(torch.cat, zip(*given, strict=True)))  # one pass for both
+        # Both kinds of matches share one pass through the couplings.
+        batch = given.batch if long is None else Batch(*map(torch.cat, zip(given.batch, long, strict=True)))
         depths = self._depths(batch)
         moved = self.model.carry(batch.xy_i, depths.stored[0, 0], batch.i, batch.j, self.model.frame_parameters())
         kept = None if long is None else torch.ones_like(long.occluded)

@@ -160,7 +160,8 @@ class FieldTrainer(RayTrainer):
 @operation
 def frame_colours(frames: Tensor, xy: Tensor, frame: Tensor) -> Tensor:
     """Colours float32 [R, 3] in 0..1 of frames uint8 [T, H, W, 3], at index points [R, 2] of the frames [R]."""
-    cells, across, down = bilinear.tensor_corners(*xy.float().unbind(1), *frames.shape[1:3])
+    x, y = xy.float().unbind(1)
+    cells, across, down = bilinear.tensor_corners(x, y, *frames.shape[1:3])
     (a, b, c, d), across, down = frames.flatten(1, 2)[frame, cells], across[:, None], down[:, None]
     return ((a * (1 - across) + b * across) * (1 - down) + (c * (1 - across) + d * across) * down) / 255
 

@@ -25,7 +25,8 @@ def part(code: str) -> list[str]:
 
 def test_the_rest_is_measured_after_a_failure(gpu, tmp_path):
     reports = """print('row: ["a1", "2 ms"]'); exit('no memory')"""
-    reads = f"""import json; print('row:', json.dumps(["b", str(open({str(tmp_path / "table.md")!r}).read().count("a1"))]))"""
+    count = f"""open({str(tmp_path / "table.md")!r}).read().count("a1")"""
+    reads = f"""print('row: ["b", "%d"]' % {count})"""
     assert first_table(gpu.measure({"a": part(reports), "b": part(reads)}, 600)) == [
         {"measurement": "a1", "result": "2 ms"},
         {"measurement": "a", "result": "failed: no memory"},

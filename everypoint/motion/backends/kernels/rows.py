@@ -47,7 +47,7 @@ class _RectifiedSum(torch.autograd.Function):
         return of_table.sum(0) if COPIES > 1 else of_table[0], None, of_weights, None
 
 
-def _launch(kernel: Any, slope: float, table: Tensor, rows: Tensor, *others: Tensor) -> None:
+def _launch(kernel: Any, slope: float, table: Tensor, rows: Tensor, *others: Any) -> None:
     (terms, points), width = rows.shape, table.shape[1]
     sizes = terms, width, TILE_POINTS, triton.next_power_of_2(width)
     kernel[(triton.cdiv(points, TILE_POINTS),)](table, rows, *others, points, slope, *sizes, num_warps=WARPS)

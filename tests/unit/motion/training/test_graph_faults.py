@@ -24,7 +24,7 @@ OPTIONS = {"optimize": {"steps": 6}, "features": None}
 
 @pytest.fixture
 def current():
-    """Streams and captures as torch has them: setting a stream selects its device, and ending a failed capture fails."""
+    """As in torch, setting a stream selects its device, and ending a failed capture fails too."""
     now = SimpleNamespace(device=0)
 
     def stream_of(device=None):
