@@ -43,11 +43,8 @@ class _Step:
 
     def __init__(self, *, narrow: bool) -> None:
         self._packed: dict[tuple[int, bool], PackedLayers] = {}
-        self._kernels: dict[object, Callable[..., Any]] = {rectified_sum: self._rectified_sum}
-        if narrow:
-            self._kernels[perceptron] = self._perceptron
-            self._kernels[hidden_layer] = self._hidden_layer
-            self._kernels[gabor_filter] = self._gabor_filter
+        narrowing = {perceptron: self._perceptron, hidden_layer: self._hidden_layer, gabor_filter: self._gabor_filter}
+        self._kernels: dict[Any, Any] = {rectified_sum: self._rectified_sum, **(narrowing if narrow else {})}
 
     def __call__(self, operation: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
         if operation in self._kernels:
