@@ -17,10 +17,11 @@ from everypoint.errors import ResourceError
 
 _WORDS = re.compile(  # in errors of torch, CUDA's libraries and OpenCV
     r"out of memory|can't allocate memory|not enough memory|Insufficient memory"
-    r"|cudaErrorMemoryAllocation|CU(?:BLAS|SOLVER|SPARSE|DNN|FFT)_(?:STATUS_)?ALLOC_FAILED",
+    r"|cudaErrorMemoryAllocation|CU(?:BLAS|SOLVER|SPARSE|DNN|FFT)_\w*?ALLOC(?:ATION)?_FAILED",
     re.IGNORECASE,
 )
-_ON_DEVICE = re.compile(r"\bcuda|\bcu(?:blas|solver|sparse|dnn|fft)_|\bHIP\b|\bGPU\b", re.IGNORECASE)
+_ON_DEVICE = re.compile(r"\bcuda|\bcu(?:blas|solver|sparse|dnn|fft)_(?!\w*HOST_ALLOC)|\bHIP\b|\bGPU\b", re.IGNORECASE)
+GPU_SHORTAGE = "not enough GPU memory"
 _PAGING_FILE_FULL = 1455  # ERROR_COMMITMENT_LIMIT of Windows
 _SHORTER = "frames.max_side or frames.max_frames"
 _TRAINING = "{}.batch and raise {}.accumulate by as much, then lower {}.points, {}.frames or {}.size"
@@ -73,12 +74,12 @@ def shortage(error: BaseException, rule: str) -> ResourceError | None:
     if found is None:
         return None
     if _ON_DEVICE.search(str(found)):
-        what, cure = "GPU memory", "lower jobs.per_gpu where jobs share the GPU"
+        what, cure = GPU_SHORTAGE, "lower jobs.per_gpu where jobs share the GPU"
     else:
-        what, cure = "memory", "raise jobs.memory on a cluster"
+        what, cure = "not enough memory", "raise jobs.memory on a cluster"
     if rule in LOWER:
         cure = f"lower {LOWER[rule]}; or {cure}"
-    return ResourceError(f"not enough {what} for {rule}", _first_sentence(found), cure)
+    return ResourceError(f"{what} for {rule}", _first_sentence(found), cure)
 
 
 def lacks_host_memory(error: BaseException) -> bool:

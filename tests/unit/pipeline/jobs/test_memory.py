@@ -57,6 +57,7 @@ def test_real_shortages_of_the_machine(library):
         RuntimeError("CUDA driver error: out of memory"),
         RuntimeError("CUDA error: CUBLAS_STATUS_ALLOC_FAILED when calling `cublasCreate(handle)`"),
         RuntimeError("cuDNN error: CUDNN_STATUS_ALLOC_FAILED"),
+        RuntimeError("cuDNN error: CUDNN_STATUS_INTERNAL_ERROR_DEVICE_ALLOCATION_FAILED"),
     ],
     ids=lambda error: type(error).__name__ + str(error)[:30],
 )
@@ -66,6 +67,12 @@ def test_shortages_of_a_gpu(error):
     assert all(key in sentence for key in ("flow.batch", "flow.volume_gib", "frames.max_side", "jobs.per_gpu"))
     assert "http" not in sentence
     assert "\n" not in sentence
+
+
+def test_cudnn_can_also_lack_the_memory_of_the_host():
+    error = shortage(RuntimeError("cuDNN error: CUDNN_STATUS_INTERNAL_ERROR_HOST_ALLOCATION_FAILED"), "flow")
+    assert str(error).startswith("not enough memory for flow: ")
+    assert memory.lacks_host_memory(error)
 
 
 def test_the_first_sentence_of_torch_is_enough():
