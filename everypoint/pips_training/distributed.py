@@ -45,19 +45,26 @@ class Ranks:
         return nn.parallel.DistributedDataParallel(network, device_ids=[device] if device.type == "cuda" else None)
 
 
+def select_own_gpu(device: str) -> None:
+    """Make this process's GPU the current one, if torchrun started several. Call it before anything uses CUDA.
+
+    Until then ``cuda`` means GPU 0, on which every process would keep a context.
+    """
+    if device != "cpu" and int(os.environ.get("WORLD_SIZE", "1")) > 1 and torch.cuda.is_available():
+        torch.cuda.set_device(int(os.environ.get("LOCAL_RANK", "0")) % torch.cuda.device_count())
+
+
 @contextmanager
 def ranks(device: str) -> Iterator[Ranks]:
     """The processes that torchrun started (RANK, WORLD_SIZE, LOCAL_RANK), or this process alone.
 
-    ``device``: ``cpu`` or ``cuda``, where they compute.
+    ``device``: ``cpu`` or ``cuda``, where they compute. See :func:`select_own_gpu`.
     """
     world = int(os.environ.get("WORLD_SIZE", "1"))
     if world == 1:
         yield Ranks()
         return
     local = int(os.environ.get("LOCAL_RANK", "0"))
-    if device == "cuda":
-        torch.cuda.set_device(local % torch.cuda.device_count())
     dist.init_process_group("nccl" if device == "cuda" else "gloo")
     try:
         yield Ranks(dist.get_rank(), world, local)

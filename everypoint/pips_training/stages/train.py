@@ -53,9 +53,10 @@ def work(spec: Mapping[str, Any]) -> None:
     import torch
 
     from everypoint.pipeline.jobs.device import prepare
-    from everypoint.pips_training.distributed import ranks
+    from everypoint.pips_training.distributed import ranks, select_own_gpu
     from everypoint.pips_training.train import train
 
+    select_own_gpu(spec["device"])
     # The order in which torch sums gradients depends on the number of threads. On a GPU more threads gain nothing.
     place = prepare(spec["device"], threads=1)
     with ranks(place.type) as found:

@@ -216,3 +216,16 @@ def test_no_test_set_is_told(tmp_path):
 
     with pytest.raises(InputError, match=r"test\.tapvid"):
         pips_test.summary(inputs=[], output=str(tmp_path / "a"), text=str(tmp_path / "b"))
+
+
+def test_a_process_selects_its_own_gpu_before_any_gpu_is_tested(monkeypatch):
+    calls = []
+    monkeypatch.setenv("WORLD_SIZE", "2")
+    monkeypatch.setenv("LOCAL_RANK", "1")
+    monkeypatch.setattr("torch.cuda.is_available", lambda: True)
+    monkeypatch.setattr("torch.cuda.device_count", lambda: 2)
+    monkeypatch.setattr("torch.cuda.set_device", calls.append)
+    monkeypatch.setattr("everypoint.pipeline.jobs.device.prepare", lambda *_, **__: sys.exit())
+    with pytest.raises(SystemExit):
+        pips_train.work({"device": "auto"})
+    assert calls == [1]
