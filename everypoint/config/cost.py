@@ -7,6 +7,7 @@ from typing import NamedTuple
 START = 2.0  # s to start a job without torch
 START_TORCH = 8.0
 PLAIN_MB, TORCH_MB, CUDA_MB = 150, 750, 3500  # of a process, with torch, and of the host's side of CUDA
+CUDA_CONTEXT_MB = 600  # of GPU memory that a process holds before its first tensor
 SNAKEMAKES_MB = 400  # of a cluster job besides its stage: srun, and two Snakemakes that import pandas and pyarrow
 NOTES = 1500  # bytes of the description of one result
 
@@ -59,6 +60,12 @@ class Cost(NamedTuple):
     single: float = 0.0  # seconds besides, that neither a GPU nor more cores shorten
     disk: float = NOTES  # bytes of the result
     host: float = 0.0  # the part of ``seconds`` that stays on the processor even with a GPU
+    gpu_megabytes: float = 0.0  # of tensors on a GPU, at most; 0 if the method does not declare it
+
+    @property
+    def device_megabytes(self) -> float:
+        """The GPU memory of the job's process. Undeclared tensors are assumed to take as much as they do on a CPU."""
+        return CUDA_CONTEXT_MB + (self.gpu_megabytes or max(0.0, self.megabytes - TORCH_MB))
 
     @property
     def device_seconds(self) -> float:

@@ -24,7 +24,7 @@ from everypoint.base.artifacts.stored_tracks import Tracks, save_tracks
 from everypoint.base.artifacts.video import VideoMeta, load_meta
 from everypoint.base.artifacts.window_models import name_of
 from everypoint.base.host.progress import Progress
-from everypoint.config.cost import Cost, Size
+from everypoint.config.cost import CUDA_CONTEXT_MB, Cost, Size
 from everypoint.config.trackers import ModelPreset
 from everypoint.config.variants import Run
 from everypoint.data.assets.hub import link_or_copy
@@ -217,6 +217,7 @@ def _cost_of_fits(job: Step, sizes: list[Size]) -> Cost:
     parts = [step.cost() if step.options.needs_device else _on_host(step.cost()) for step in steps]
     parts += [_on_host(costs.frames(size, job.video.source_size._replace(frames=size.frames))) for size in sizes]
     space = Cost(0.0, max(cost.megabytes for cost in parts), disk=sum(cost.disk for cost in parts) / len(sizes))
+    space = space._replace(gpu_megabytes=max(cost.device_megabytes for cost in parts) - CUDA_CONTEXT_MB)
     return functools.reduce(Cost.with_work_of, parts, space)
 
 

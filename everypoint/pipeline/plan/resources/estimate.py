@@ -18,7 +18,7 @@ from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.parts import part_of
 from everypoint.pipeline.plan.advice import Coming, advice, refusals
 from everypoint.pipeline.plan.plan import Plan
-from everypoint.pipeline.plan.resources.gpu_use import Timing, gpu_lines, in_hours
+from everypoint.pipeline.plan.resources.gpu_use import Timing, gpu_lines, in_hours, lines_by_method
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.videos import UNKNOWN
 from everypoint.pipeline.stages.framework.declaration import Step
@@ -51,6 +51,12 @@ class JobEstimate(NamedTuple):
     done: bool
     scratch: float = 0.0  # bytes that it needs only while it runs
     name: str = ""
+    gpu_megabytes: float = 0.0
+
+    @property
+    def kind(self) -> str:
+        """Its stage, and its preset or method."""
+        return f"{self.stage} {self.name}".strip()
 
 
 def total(jobs: Iterable[JobEstimate]) -> Work:
@@ -107,7 +113,8 @@ def _job(needs: Needs, step: Step, *, done: bool) -> JobEstimate:
     work = Work(pairs, disk, core_seconds=seconds)
     if on_gpu:
         work = Work(pairs, disk, gpu_seconds=seconds, device_seconds=seconds * needs.timing(step).gpu_use)
-    return JobEstimate(stage, work, done, cost.disk if stage == "window" else 0.0, step.name)
+    scratch = cost.disk if stage == "window" else 0.0
+    return JobEstimate(stage, work, done, scratch, step.name, cost.device_megabytes if on_gpu else 0.0)
 
 
 # ------------------------------------------------------------------------------------------------------- in words
@@ -141,7 +148,8 @@ def estimate(plan: Plan, coming: Coming | None = None, *, cluster: bool = False)
             f"UNREADABLE: the header cannot be read or tells no length in {len(unreadable)} of {len(jobs)} videos: "
             f"{some(unreadable, UNREADABLE_SHOWN)}. {effect}."
         )
-    lines += gpu_lines(_gpu_timings(every), "video")
+    timings = _gpu_timings(every)
+    lines += [*lines_by_method(timings, _gpu_peaks(every), plan.config.jobs.per_gpu), *gpu_lines(timings, "video")]
     if any(preset.uses_key_frames for preset in plan.presets.values()):
         lines.append(KEY_FRAMES_NOTE)
     lines.append(f"on disk: {_by_stage(every)}; report {amount(page)}")
@@ -193,9 +201,17 @@ def _gpu_timings(jobs: Iterable[JobEstimate]) -> dict[str, Timing]:
     timings = defaultdict(list)
     for job in jobs:
         if held := job.work.gpu_seconds:
-            name = f"{job.stage} {job.name}".strip()
-            timings[name].append(Timing(held - job.work.device_seconds, job.work.device_seconds))
+            timings[job.kind].append(Timing(held - job.work.device_seconds, job.work.device_seconds))
     return {name: Timing.total(parts) for name, parts in timings.items()}
+
+
+def _gpu_peaks(jobs: Iterable[JobEstimate]) -> dict[str, float]:
+    """The megabytes of GPU memory of the largest job of each kind."""
+    peaks = defaultdict[str, float](float)
+    for job in jobs:
+        if job.gpu_megabytes:
+            peaks[job.kind] = max(peaks[job.kind], job.gpu_megabytes)
+    return peaks
 
 
 def _by_stage(jobs: Iterable[JobEstimate]) -> str:

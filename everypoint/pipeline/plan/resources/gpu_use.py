@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
+from everypoint.base.host.progress import amount
 from everypoint.config.cost import Size
 from everypoint.config.trackers import ModelPreset, Preset
 
 MIN_GPU_USE = 1 / 3  # of the time for which a job holds it
 NOTABLE_SHARE = 0.1  # of a run's GPU hours; less idle time deserves no warning
+METHODS_SHOWN = 12
 SMALL_STEP_SECONDS = 0.2  # of one core; a step of the published CaDeX++ takes a little more
 
 
@@ -79,4 +81,22 @@ def gpu_lines(timings: Mapping[str, Timing], unit: str) -> list[str]:
     if idle:
         cure = "If GPUs are scarce, let jobs share them (docs/slurm.md), or set device to cpu."
         lines.append(f"WARNING: the GPU would mostly idle in {', '.join(idle)}. {cure}")
+    return lines
+
+
+def lines_by_method(timings: Mapping[str, Timing], megabytes: Mapping[str, float], per_gpu: int) -> list[str]:
+    """The GPU hours and the largest job's GPU memory of each stage and method, the most expensive first."""
+    if not timings:
+        return []
+    names = sorted(timings, key=lambda name: -timings[name].seconds)
+    shown, rest = names[:METHODS_SHOWN], names[METHODS_SHOWN:]
+    rows = [(name, timings[name].seconds, megabytes[name]) for name in shown]
+    if rest:
+        rows.append((f"{len(rest)} more", sum(timings[name].seconds for name in rest), max(megabytes[n] for n in rest)))
+    width = max(len("on a GPU"), *(len(name) for name, _, _ in rows))
+    lines = [f"{'on a GPU':<{width}} {'hours':>7} {'GPU memory per job':>19}"]
+    lines += [f"{name:<{width}} {in_hours(seconds):>7} {amount(1e6 * peak):>19}" for name, seconds, peak in rows]
+    if per_gpu > 1:
+        needed = amount(1e6 * per_gpu * megabytes[names[0]])
+        lines.append(f"jobs.per_gpu lets {per_gpu} jobs share a GPU: {names[0]} then needs up to {needed} of it")
     return lines

@@ -23,7 +23,7 @@ from everypoint.pipeline.plan.display.view import count
 from everypoint.pipeline.plan.make import CACHE
 from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.plan.resources.estimate import KEY_FRAMES_NOTE, Work, hours, with_inputs
-from everypoint.pipeline.plan.resources.gpu_use import MIN_GPU_USE, Timing, gpu_lines, suits_a_cpu
+from everypoint.pipeline.plan.resources.gpu_use import MIN_GPU_USE, Timing, gpu_lines, lines_by_method, suits_a_cpu
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.resources.points import count_points
 from everypoint.pipeline.plan.shards.orders import Demand
@@ -45,6 +45,7 @@ class ClipCost(NamedTuple):
     megabytes: float
     bytes: float
     on_gpu: bool
+    gpu_megabytes: float = 0.0
 
 
 NO_COST = ClipCost(Timing(), 0.0, 0.0, on_gpu=False)
@@ -114,6 +115,7 @@ class Estimator:
             megabytes=max(cost.megabytes for cost in sample.values()),
             bytes=statistics.fmean(cost.bytes for cost in even),
             on_gpu=any(cost.on_gpu for cost in sample.values()),
+            gpu_megabytes=max(cost.gpu_megabytes for cost in sample.values()),
         )
 
     def _cost_of(self, needs: Needs, name: str, preset: str) -> ClipCost:
@@ -129,6 +131,7 @@ class Estimator:
             megabytes=2 * frames_mb + max(WORKER_MB, *(cost.megabytes for cost, _, _ in jobs)),
             bytes=BYTES_PER_CLIP + BYTES_PER_POSITION * size.frames * count_points(videos, name),
             on_gpu=any(gpu for _, _, gpu in jobs),
+            gpu_megabytes=max((cost.device_megabytes for cost, _, gpu in jobs if gpu), default=0.0),
         )
 
     def demand(self, preset: str, shard: int) -> Demand:
@@ -149,14 +152,16 @@ class Estimator:
 
     def lines(self) -> list[str]:
         """What the run will take, in a few lines whatever its size."""
-        plan, lines, with_gpu = self.plan, [], {}
+        plan, lines, with_gpu, peaks = self.plan, [], {}, {}
         shards = len({shard for shard, _ in plan.assignment.clips.values()})
         lines.append(f"{count(len(plan.assignment.clips), 'clip')} in {count(shards, 'shard')}")
         for preset, total in plan.totals.items():
             counts = [len(shard.outdated) for (name, _), shard in plan.pending.items() if name == preset]
             lines.append(f"{preset}: {total - sum(counts):,} clips are up to date" + self._work(preset, counts))
             if sum(counts) and (clip := self.clip_cost(preset)).on_gpu:
-                with_gpu[f"the shards of {preset}"] = clip.timing.times(sum(counts) / plan.config.jobs.speed)
+                kind = f"the shards of {preset}"
+                with_gpu[kind] = clip.timing.times(sum(counts) / plan.config.jobs.speed)
+                peaks[kind] = clip.gpu_megabytes
         if self._outdated:
             videos = self._needs.plan.videos
             lines.append(f"estimated from the headers of {len(videos.entries)} clips")
@@ -165,7 +170,7 @@ class Estimator:
             lines.append(f"free in {plan.results}: {amount(free_bytes(plan.results))}")
             if unreadable := [name for name in videos.entries if videos.source_size(name) is UNKNOWN]:
                 lines.append(f"The headers of {some(unreadable, 3)} among them cannot be read, or tell no length.")
-            lines += gpu_lines(with_gpu, "shard")
+            lines += [*lines_by_method(with_gpu, peaks, plan.config.jobs.per_gpu), *gpu_lines(with_gpu, "shard")]
         return lines + [f"WARNING: {sentence}" for sentence in self.disk_warnings()]
 
     def _work(self, preset: str, counts: list[int]) -> str:

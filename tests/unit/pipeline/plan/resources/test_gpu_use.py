@@ -4,10 +4,11 @@ from pathlib import Path
 
 import pytest
 
+from everypoint.config.cost import CUDA_CONTEXT_MB, TORCH_MB, Cost
 from everypoint.pipeline.jobs import devices
 from everypoint.pipeline.plan.make import make_plan
 from everypoint.pipeline.plan.resources.estimate import estimate, jobs_of
-from everypoint.pipeline.plan.resources.gpu_use import Timing, gpu_lines
+from everypoint.pipeline.plan.resources.gpu_use import Timing, gpu_lines, lines_by_method
 from everypoint.pipeline.plan.shards import estimate as shard_estimate
 from everypoint.pipeline.plan.shards.planner import plan_shards
 from everypoint.pipeline.plan.shards.workflow import plan_without_videos
@@ -64,6 +65,7 @@ def test_a_dry_run_warns_of_an_idle_gpu_with_and_without_shards(lengths, preset,
     plan = make_plan({"methods": [preset], "device": "cuda"}, "c.yaml")
     for lines in (estimate(plan, cluster=True).lines, estimator_of(preset, device="cuda").lines()):
         assert "hours on the host" in "".join(lines)
+        assert lines[next(n for n, line in enumerate(lines) if "GPU memory" in line) + 1].endswith("B")
         assert ("would mostly idle" in "".join(lines)) == warns
 
 
@@ -74,3 +76,16 @@ def test_shards_leave_cores_for_the_other_gpus(monkeypatch, cores, threads):
     monkeypatch.setattr(devices, "likely", lambda: True)
     monkeypatch.setattr(shard_estimate, "processors", lambda: cores)
     assert estimator_of("omnimotion-raft", here=True).demand("omnimotion-raft", 0).threads == threads
+
+
+def test_hours_and_memory_are_listed_by_method():
+    timings = {"flow raft": Timing(0, 1800), "optimize cadex": Timing(3600, 3600)}
+    _, first, second, shared = lines_by_method(timings, {"flow raft": 5000, "optimize cadex": 2000}, per_gpu=3)
+    assert first.split() == ["optimize", "cadex", "2", "2", "GB"]
+    assert second.split() == ["flow", "raft", "0.5", "5", "GB"]
+    assert shared.endswith("optimize cadex then needs up to 6 GB of it")
+
+
+def test_declared_gpu_memory_replaces_the_guess():
+    assert Cost(1, TORCH_MB + 900).device_megabytes == CUDA_CONTEXT_MB + 900
+    assert Cost(1, TORCH_MB + 900, gpu_megabytes=50).device_megabytes == CUDA_CONTEXT_MB + 50
