@@ -237,8 +237,8 @@ jobs:
   speed: 1.0
   # Factor on the memory that jobs request.
   memory: 1.0
-  # Jobs that share one GPU, for small videos. Also start Snakemake with --resources gpu=N, where N is
-  # this number times your GPUs.
+  # Jobs that share one GPU. Under SLURM, so many fits or shards are submitted as one job. On one
+  # machine, also start Snakemake with --resources gpu=N, where N is this number times your GPUs.
   per_gpu: 1
   # On a cluster, successive jobs of a video that need no GPU share a submission if one core takes
   # less than this for all of them. 0: every job has its own.

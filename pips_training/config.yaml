@@ -160,6 +160,6 @@ jobs:
   speed: 1.0
   # Factor on the memory that jobs request.
   memory: 1.0
-  # Jobs that share one GPU, for small videos. Also start Snakemake with --resources gpu=N, where N is
-  # this number times your GPUs.
+  # Jobs that share one GPU. Under SLURM, so many fits or shards are submitted as one job. On one
+  # machine, also start Snakemake with --resources gpu=N, where N is this number times your GPUs.
   per_gpu: 1

@@ -207,8 +207,8 @@ class ResourceOptions(Options):
     memory: PositiveFloat = Field(1.0, description="Factor on the memory that jobs request.")
     per_gpu: PositiveInt = Field(
         1,
-        description="Jobs that share one GPU, for small videos. Also start Snakemake with --resources gpu=N, "
-        "where N is this number times your GPUs.",
+        description="Jobs that share one GPU. Under SLURM, so many fits or shards are submitted as one job. "
+        "On one machine, also start Snakemake with --resources gpu=N, where N is this number times your GPUs.",
     )
 
 

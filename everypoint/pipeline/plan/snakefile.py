@@ -11,6 +11,7 @@ from everypoint.data.assets.datasets import downloads_allowed
 from everypoint.errors import ResourceError
 from everypoint.pipeline.plan import changes, driver, finishing, flags, frozen, settings
 from everypoint.pipeline.plan.advice import advise, recommend_shards
+from everypoint.pipeline.plan.cluster.bundles import share_gpus
 from everypoint.pipeline.plan.cluster.requests import fit_requests
 from everypoint.pipeline.plan.cluster.retries import RetryPolicy
 from everypoint.pipeline.plan.display import announce
@@ -18,7 +19,7 @@ from everypoint.pipeline.plan.display.closing import closing_summary
 from everypoint.pipeline.plan.make import CACHE
 from everypoint.pipeline.plan.patches.apptainer import use_image
 from everypoint.pipeline.plan.patches.commands import start_commands
-from everypoint.pipeline.plan.patches.handlers import around_the_jobs
+from everypoint.pipeline.plan.patches.handlers import around_the_jobs, before_the_jobs_of_a_node
 from everypoint.pipeline.plan.patches.importing import restore_default_target, share_memory_among_our_jobs
 from everypoint.pipeline.plan.patches.invocation import command_line, find_files_of_profiles, runs_jobs
 from everypoint.pipeline.plan.patches.logs import name_logs
@@ -70,6 +71,8 @@ def load_plan(workflow: Any) -> tuple[Plan, Needs, Rules]:
     settings.check_paths(workflow, plan.results)
     if is_first and workflow.is_main_process:
         _prepare_driver(workflow, rules, keys, source, is_module=is_module)
+    elif is_first:
+        before_the_jobs_of_a_node(lambda scheduler: _share_gpus(scheduler, plan))
     workflow.globals["config"] = keys  # a module's may be shared
     return plan, needs, rules
 
@@ -110,6 +113,10 @@ def _prepare_driver(workflow: Any, rules: Rules, keys: dict[str, Any], source: s
         announce.announce_jobs(workflow, rules)
 
 
+def _share_gpus(scheduler: Any, plan: Plan) -> None:
+    share_gpus(scheduler, plan.config.jobs.per_gpu, sharded=bool(plan.config.shards.size))
+
+
 def finish_rules(workflow: Any, needs: Needs, former_target: str | None) -> None:
     """Call this after the last rule. ``former_target`` is the workflow's default target before the first one."""
     name_logs(workflow, needs.plan.results)
@@ -131,6 +138,7 @@ def start_run(workflow: Any, needs: Needs) -> None:
     flags.check_execution(workflow)
     hold_lock(f"{CACHE}/run.lock")
     RetryPolicy(workflow.scheduler, only_ours=True)
+    _share_gpus(workflow.scheduler, needs.plan)
     if isinstance(needs, ShardRun):
         needs.start()
         closing_summary.follow(workflow)

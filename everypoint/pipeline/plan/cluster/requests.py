@@ -55,7 +55,7 @@ def fitted(resources: Mapping[str, Any], partitions: Partitions | None) -> dict[
     request = in_site_form(resources)
     if "slurm_qos" in request:  # a name that the plug-in would silently ignore
         request.setdefault("qos", request.pop("slurm_qos"))
-    return _within_time_limit(_with_site_memory(request), partitions)
+    return within_time_limit(_with_site_memory(request), partitions)
 
 
 def fitted_group(
@@ -66,7 +66,7 @@ def fitted_group(
     for name in NOT_ADDITIVE:
         if isinstance(request.get(name), int):
             request[name] = max(member.get(name) or 0 for member in members)
-    return _within_time_limit(_with_site_memory(request), partitions)
+    return within_time_limit(_with_site_memory(request), partitions)
 
 
 def _with_site_memory(request: dict[str, Any]) -> dict[str, Any]:
@@ -83,7 +83,7 @@ def _with_site_memory(request: dict[str, Any]) -> dict[str, Any]:
     return request | {"cpus_per_task": max(cores, math.ceil(megabytes / per_core))}
 
 
-def _within_time_limit(request: dict[str, Any], partitions: Partitions | None) -> dict[str, Any]:
+def within_time_limit(request: dict[str, Any], partitions: Partitions | None) -> dict[str, Any]:
     """Limit ``runtime``. A training that needs more saves its state and requeues itself; others lose some reserve."""
     if partitions is None or not isinstance(request.get("runtime"), int):
         return request

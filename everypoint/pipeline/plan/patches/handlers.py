@@ -27,3 +27,13 @@ def around_the_jobs(workflow: Any, start: Callable[[], None], end: Callable[[], 
             end()
 
     JobScheduler.schedule = schedule  # type: ignore[method-assign,assignment]
+
+
+def before_the_jobs_of_a_node(start: Callable[[Any], None]) -> None:
+    """Call this with the scheduler of a Snakemake that a driver has started, before it schedules its jobs."""
+
+    def schedule(scheduler: Any) -> Any:
+        start(scheduler)
+        return _schedule(scheduler)
+
+    JobScheduler.schedule = schedule  # type: ignore[method-assign,assignment]
