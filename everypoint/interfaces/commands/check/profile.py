@@ -48,7 +48,7 @@ class Profile:
         except SystemExit:
             why = one_line(output.getvalue().rpartition("rror: ")[2])
             raise ConfigError(f"Snakemake cannot read the profile {folder}", why) from None
-        except (WorkflowError, TypeError, AttributeError) as error:  # the plug-in does not validate its partitions
+        except (WorkflowError, ConfigError) as error:
             raise ConfigError(f"the profile {folder} or its partitions are invalid", one_line(str(error))) from error
         if options.executor != "slurm":
             raise ConfigError(f"{folder} is no profile for SLURM", cure="give --profile a copy of profiles/slurm")

@@ -12,6 +12,7 @@ from everypoint.pipeline.plan.files import workflow_folder
 
 CONFIG = Path("workflow_config.yaml")
 SNAKEFILE = Path("Snakefile")
+PROFILE = re.compile(r"(profile|config)(\.v\d+\+)?\.yaml")  # the names that Snakemake reads
 IMPORT = 'include: workflow_folder() / "Snakefile"'
 CHAINS: dict[str, dict[str, Any]] = {  # the keys of each choice of --chain
     "raft": {"methods": ["omnimotion-raft"]},
@@ -67,10 +68,8 @@ def init(arguments: argparse.Namespace) -> None:
         raise ConfigError(f"this folder has a {CONFIG} already", cure="edit it, or delete it and repeat the command")
     keys = _keys_of(arguments)
     files = {CONFIG: _config_text(keys, arguments.chain), snakefile: _snakefile_text(keys["methods"][0])}
-    for profile in sorted(workflow_folder().glob("profiles/*/*.yaml")):
-        # Keys decide for our rules. The user's own rules keep Snakemake's default triggers.
-        text = re.sub(r"(?m)^rerun-triggers:.*\n", "", profile.read_text("utf-8"))
-        files[profile.relative_to(workflow_folder())] = text
+    for folder in sorted(workflow_folder().glob("profiles/*/")):
+        files |= _profile_files(folder, snakefile)
     for path, text in files.items():
         if path.exists():
             print(f"kept {path}")
@@ -78,6 +77,19 @@ def init(arguments: argparse.Namespace) -> None:
             atomic.write_text(path, text)
             print(f"wrote {path}")
     print("Next, `snakemake -n` shows the jobs, and `snakemake` runs them.")
+
+
+def _profile_files(folder: Path, snakefile: Path) -> dict[Path, str]:
+    """The texts of one of our profiles by path; none if the project has its own, which these would hide."""
+    relative = folder.relative_to(workflow_folder())
+    ours = {relative / file.name: file for file in sorted(folder.glob("*.yaml"))}
+    places = dict.fromkeys((relative, snakefile.parent / relative))  # where Snakemake looks, in this order
+    own = [path for place in places for path in sorted(place.glob("*.yaml")) if PROFILE.fullmatch(path.name)]
+    if own and not ours.keys() & own:
+        print(f"kept {own[0].as_posix()}, which is your own profile; copy the settings that it lacks from {folder}")
+        return {}
+    # Keys decide for our rules. The user's own rules keep Snakemake's default triggers.
+    return {path: re.sub(r"(?m)^rerun-triggers:.*\n", "", file.read_text("utf-8")) for path, file in ours.items()}
 
 
 def _keys_of(arguments: argparse.Namespace) -> dict[str, Any]:

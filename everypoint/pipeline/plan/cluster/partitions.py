@@ -14,7 +14,10 @@ from collections.abc import Mapping
 from types import SimpleNamespace
 from typing import Any
 
+from everypoint.errors import ends_with_a_sentence
 from everypoint.pipeline.plan.cluster.clients import run_client
+from everypoint.pipeline.plan.cluster.notation import minutes_in
+from everypoint.pipeline.plan.cluster.partition_file import read_partitions
 from everypoint.pipeline.plan.cluster.plugin import PLUG_IN
 from everypoint.pipeline.plan.patches.invocation import slurm_settings
 
@@ -30,24 +33,19 @@ class Partitions:
     @functools.cached_property
     def time_limits(self) -> dict[str, float]:
         """Minutes by name, and under ``DEFAULT`` those of the default partition. Empty where SLURM does not answer."""
-        from snakemake_executor_plugin_slurm.utils import parse_time_to_minutes
-
         table = run_client("sinfo", "--all", "--noheader", "--format=%P %l").stdout
         limits: dict[str, float] = {}
         for name, _, time in (line.partition(" ") for line in table.splitlines()):
-            if time[:1].isdigit():  # else "infinite"
-                time = f"0:{time}" if time.count(":") == 1 else time  # the plug-in would read MM:SS as HH:MM
-                limits[name.removesuffix(DEFAULT)] = parse_time_to_minutes(time)
+            if (minutes := minutes_in(time.strip())) and minutes < math.inf:
+                limits[name.removesuffix(DEFAULT)] = minutes
                 if name.endswith(DEFAULT):
-                    limits[DEFAULT] = parse_time_to_minutes(time)
+                    limits[DEFAULT] = minutes
         return limits
 
     @functools.cached_property
     def listed(self) -> list[Any]:
         """The plug-in's descriptions of the partitions in the file, none with a longer limit than it really has."""
-        from snakemake_executor_plugin_slurm.partitions import read_partition_file
-
-        partitions = read_partition_file(self._file) if self._file else []
+        partitions = read_partitions(self._file) if self._file else []
         for partition in partitions:
             if partition.partition_cluster is None:  # sinfo reports this cluster only
                 real = self.time_limits.get(partition.name, math.inf)
@@ -73,6 +71,7 @@ class Partitions:
         return max(fitting, default=self.time_limits.get(DEFAULT, math.inf))
 
 
+@ends_with_a_sentence()
 def partitions_of_run() -> Partitions | None:
     """The partitions of the run that Snakemake is starting; None unless it submits to SLURM, or is its dry run.
 
@@ -81,5 +80,6 @@ def partitions_of_run() -> Partitions | None:
     if (settings := slurm_settings()) is None:
         return None
     partitions = Partitions(settings.partition_config or os.environ.get("SNAKEMAKE_SLURM_PARTITIONS"))
-    vars(sys.modules[PLUG_IN])["read_partition_file"] = lambda _: partitions.listed
+    listed = partitions.listed  # now, so that a mistake in the file ends the run with one sentence
+    vars(sys.modules[PLUG_IN])["read_partition_file"] = lambda _: listed
     return partitions

@@ -14,8 +14,11 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from everypoint.pipeline.jobs.gpu_requests import NEEDED_GPUS, in_site_form, requested_gpus
+from everypoint.pipeline.plan.cluster.notation import megabytes_in
 from everypoint.pipeline.plan.cluster.partitions import Partitions, partitions_of_run
 from everypoint.pipeline.plan.cluster.plugin import patch_slurm_plugin
+from everypoint.pipeline.plan.cluster.resource_settings import check_runtimes
+from everypoint.pipeline.plan.patches.invocation import profile_files, resource_settings
 
 # Settings of a whole submission. Snakemake adds up every number of a group's jobs, even that of an account.
 NOT_ADDITIVE = (
@@ -30,6 +33,8 @@ def fit_requests() -> None:
     from snakemake.rules import Rule
 
     patch_slurm_plugin()
+    if settings := resource_settings():
+        check_runtimes(settings, profile_files())
     partitions = partitions_of_run()
     expand, merge = inspect.unwrap(Rule.expand_resources), inspect.unwrap(GroupResources.basic_layered)
 
@@ -46,8 +51,25 @@ def fit_requests() -> None:
         members = [job.resources for level in toposorted_jobs for job in level]
         return fitted_group(merged, members, partitions) if NEEDED_GPUS in merged else merged
 
+    if partitions:
+        _count_gpus_in_any_form()
     Rule.expand_resources = expand_resources  # type: ignore[method-assign,assignment]
     GroupResources.basic_layered = merge_resources  # type: ignore[method-assign,assignment]
+
+
+def _count_gpus_in_any_form() -> None:
+    """Let the limit ``--resources gpu=N`` also count the GPUs that jobs request by ``gres`` or ``slurm_extra``."""
+    from snakemake.jobs import AbstractJob
+
+    counted = inspect.unwrap(AbstractJob._get_scheduler_resources)
+
+    @functools.wraps(counted)
+    def scheduler_resources(job: Any) -> Any:
+        if job._scheduler_resources is None and not (resources := counted(job)).get("gpu"):
+            resources["gpu"] = requested_gpus(job.resources)[0] * int(job.resources.get("nodes") or 1)
+        return job._scheduler_resources
+
+    AbstractJob._get_scheduler_resources = scheduler_resources  # type: ignore[method-assign,assignment]
 
 
 def fitted(resources: Mapping[str, Any], partitions: Partitions | None) -> dict[str, Any]:
@@ -55,6 +77,8 @@ def fitted(resources: Mapping[str, Any], partitions: Partitions | None) -> dict[
     request = in_site_form(resources)
     if "slurm_qos" in request:  # a name that the plug-in would silently ignore
         request.setdefault("qos", request.pop("slurm_qos"))
+    if isinstance(per_core := request.get("mem_mb_per_cpu"), str):  # sbatch explains a size that is invalid
+        request["mem_mb_per_cpu"] = megabytes_in(per_core) or per_core
     return within_time_limit(_with_site_memory(request), partitions)
 
 

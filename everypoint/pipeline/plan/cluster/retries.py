@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import glob
 import logging
+import math
 import re
 from pathlib import Path
 from typing import Any
@@ -19,13 +20,15 @@ from everypoint.errors import ResourceError
 from everypoint.pipeline.jobs import slurm
 from everypoint.pipeline.jobs.device import is_fault_of_node
 from everypoint.pipeline.plan.cluster.messages import one_line, refusal_in, with_start_cure
+from everypoint.pipeline.plan.cluster.partitions import partitions_of_run
+from everypoint.pipeline.plan.cluster.resource_settings import MORE_MEMORY, memory_cure, time_cure
 from everypoint.pipeline.plan.display.job_logs import recorded_cause, text_of
 from everypoint.pipeline.plan.rule_names import rule_of
 
 SLURM_STATE = re.compile(r"SLURM-job '(?P<number>[^']+)' failed.*SLURM status is: '(?P<state>\w+)'")
 CAUSES = {  # of the states that explain more than a killed job can note itself
-    "TIMEOUT": "SLURM ended job {number} at its time limit; lower jobs.speed, or add a partition with a longer limit.",
-    "OUT_OF_MEMORY": "SLURM ended job {number} because it exceeded its memory; raise jobs.memory.",
+    "TIMEOUT": "SLURM ended job {number} at its time limit; {time}.",
+    "OUT_OF_MEMORY": "SLURM ended job {number} because it exceeded its memory; {memory}.",
 }
 SLURM_ERROR = re.compile(r"^.*(?:\b(?:error|fatal):|not found|No such file|No module named|\wError: ).*", re.MULTILINE)
 
@@ -37,6 +40,7 @@ class RetryPolicy:
 
     def __init__(self, scheduler: Any, *, only_ours: bool = False) -> None:
         self._only_ours = only_ours
+        self._settings, self._partitions = scheduler.workflow.resource_settings, partitions_of_run()
         self._handle_error, self._report_error = scheduler._handle_error, scheduler._executor.report_job_error
         self._reports: dict[Any, tuple[str, list[str]]] = {}  # by failed job: the executor's message and SLURM's log
         self._session: Any = getattr(scheduler._executor, "session", None)  # only that for SLURM has one
@@ -74,8 +78,19 @@ class RetryPolicy:
             for log in logs:
                 keep_log(log, job.attempt)
         elif message:
-            _record(ours, _cause(message, slurm_logs, has_record=any(map(recorded_cause, ours))))
+            _record(ours, self._last_cause(ours, message, slurm_logs))
         self._handle_error(job, **options)
+
+    def _last_cause(self, jobs_by_log: dict[Path, Any], message: str, slurm_logs: list[str]) -> str | None:
+        """Why the last try has failed, with advice that names the settings in force."""
+        jobs, partitions = list(jobs_by_log.values()), self._partitions
+        recorded = next(filter(None, map(recorded_cause, jobs_by_log)), "")
+        limit = partitions.longest_minutes(dict(jobs[0].resources.items())) if partitions and jobs else math.inf
+        cures = {"memory": memory_cure(jobs, self._settings), "time": time_cure(jobs, self._settings, limit)}
+        if cause := _cause(message, slurm_logs, cures, has_record=bool(recorded)):
+            return cause
+        advised = recorded.replace(MORE_MEMORY, cures["memory"])  # the job cannot know what has decided its request
+        return advised if advised != recorded else None
 
     def _avoid_node(self, log: Path) -> None:
         """Keep later GPU jobs off the node of the job with this log."""
@@ -95,11 +110,11 @@ def keep_log(log: Path, attempt: int) -> None:
         atomic.write_bytes(log.with_suffix(f".try{attempt}.log"), log.read_bytes())
 
 
-def _cause(message: str, slurm_logs: list[str], *, has_record: bool) -> str | None:
+def _cause(message: str, slurm_logs: list[str], cures: dict[str, str], *, has_record: bool) -> str | None:
     """Why the executor has given up a job or a group; None if the job's own record explains it better."""
     ended = SLURM_STATE.search(message)
     if ended and ended["state"] in CAUSES:
-        return CAUSES[ended["state"]].format(**ended.groupdict())
+        return CAUSES[ended["state"]].format(**ended.groupdict(), **cures)
     if has_record:
         return None
     if not ended:

@@ -42,6 +42,20 @@ def slurm_settings() -> Any:
     return next((value for value in _callers_values("executor_settings") if type(value).__module__ == PLUG_IN), None)
 
 
+def resource_settings() -> Any:
+    """The resources that profiles and flags set for the workflow whose Snakefile is being read; None if unknown."""
+    api = next(filter(None, _callers_values("workflow_api")), None)
+    return api and api.resource_settings
+
+
+def profile_files() -> list[Path]:
+    """The files of the profiles in use."""
+    api = next(filter(None, _callers_values("workflow_api")), None)
+    parsers = (value for value in _callers_values("parser") if hasattr(value, "_default_config_files"))
+    start = (api and api._workdir_handler.olddir) or "."  # before --directory
+    return [Path(start, file) for parser in parsers for file in parser._default_config_files]
+
+
 def find_files_of_profiles() -> None:
     """Make the paths of files beside a profile absolute, which Snakemake no longer finds after ``--directory``."""
     api = next(filter(None, _callers_values("workflow_api")), None)

@@ -28,12 +28,14 @@ def fail(fields, error: Exception) -> None:
         test_job.run(fields, Mock(side_effect=error))
 
 
-def is_retried(fields, attempt: int = 1, message: str = "", session=None, **details) -> bool:
+def is_retried(fields, attempt: int = 1, message: str = "", session=None, overrides=None, **details) -> bool:
     """Hand the failed job to a scheduler that allows two retries."""
     register_rules(["frames"], lambda name: name)
     failed = Mock(log=[fields.log], attempt=attempt, restart_times=2, is_group=lambda: False)
     failed.rule.name = "frames"
-    RetryPolicy(scheduler := Mock(_executor=Mock(session=session)))
+    failed.resources = {"mem_mb": 3000, "runtime": 60}
+    settings = SimpleNamespace(resources={}, overwrite_resources={"frames": overrides or {}})
+    RetryPolicy(scheduler := Mock(_executor=Mock(session=session), workflow=Mock(resource_settings=settings)))
     scheduler._executor.report_job_error(SimpleNamespace(job=failed), msg=message, **details)
     scheduler._handle_error(failed)
     return failed.restart_times > failed.attempt - 1  # Snakemake's own condition
