@@ -10,17 +10,20 @@ import re
 
 from everypoint.pipeline.plan.finishing import write_partial_report
 from everypoint.pipeline.plan.patches.commands import EVERYPOINT
+from everypoint.pipeline.plan.patches.wildcards import constrain_wildcards
 from everypoint.pipeline.plan.resources.placement import Placement
 from everypoint.pipeline.plan.rule_names import with_signature
 from everypoint.pipeline.plan.rules import documented_pattern
 
 
-wildcard_constraints:
+constrain_wildcards(
+    workflow,
     video=r"[A-Za-z0-9._][A-Za-z0-9._-]*",
     preset="|".join(map(re.escape, plan.presets)),
     method=r"[a-z0-9_-]+-[0-9a-f]{6}",
     key=r"[0-9a-f]{20}",
     part=r"\d+of\d+|[a-z-]+",
+)
 
 
 placement = Placement(workflow, needs)

@@ -5,6 +5,7 @@ import json
 import re
 
 from everypoint.pipeline.plan.patches.commands import EVERYPOINT
+from everypoint.pipeline.plan.patches.wildcards import constrain_wildcards
 from everypoint.pipeline.plan.rules import job_flags
 from everypoint.pipeline.plan.weights import every_stage, packages_of
 from everypoint.pipeline.stages.framework.declaration import all_stages
@@ -12,9 +13,9 @@ from everypoint.pipeline.stages.framework.declaration import all_stages
 PACKAGES = packages_of(plan, every_stage(plan))
 
 
-wildcard_constraints:
-    preset="|".join(map(re.escape, plan.presets)),
-    number=r"\d+",
+constrain_wildcards(
+    workflow, preset="|".join(map(re.escape, plan.presets)), number=r"\d+"
+)
 
 
 rule tracks:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import collections
 import functools
+import os
 from collections.abc import Callable, Container, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -12,18 +13,29 @@ from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.runs.locations import Locations
 from everypoint.data.video.cache import recall
 from everypoint.dataset.layout import ASSIGNMENT
+from everypoint.dataset.public_paths import public_path
+
+PLACES = ".places.json"  # names folders of the author, so it is no part of the data set
 
 Clips = dict[str, tuple[int, str]]
 
 
 @dataclass(frozen=True)
 class _Record:
-    """The content of the file, with paths as :class:`Locations` stores them."""
+    """The content of the file, with the public paths of sources. Earlier releases had all of ``_Places`` here."""
 
     size: int
     clips: Clips
     removed: Clips = field(default_factory=dict)
     origin: str = ""
+
+
+@dataclass(frozen=True)
+class _Places:
+    """The content of the hidden file: the origin of :class:`Locations`, and the paths that are not public, by clip."""
+
+    origin: str = ""
+    paths: dict[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -38,21 +50,30 @@ class Assignment:
     def load(cls, results: Path) -> Assignment:
         """That of the last run; an empty one if its file is missing or damaged."""
         record = recall(results / ASSIGNMENT, _Record) or _Record(0, {})
-        locations = Locations(results / ASSIGNMENT, record.origin)
-        if not record.origin:
-            locations = Locations.inferred(results / ASSIGNMENT, [path for _, path in record.clips.values()])
+        places = _Places(record.origin) if record.origin else recall(results / PLACES, _Places) or _Places()
+        locations = Locations(results / ASSIGNMENT, places.origin)
+        if not places.origin and (absolute := [path for _, path in record.clips.values() if os.path.isabs(path)]):
+            locations = Locations.inferred(results / ASSIGNMENT, absolute)
 
         def found(stored: str) -> str:
             location = locations.find(stored)
             return location.original or location.path
 
-        return cls(record.size, _with_paths(record.clips, found), _with_paths(record.removed, found))
+        def located(clips: Clips) -> Clips:
+            stored = {name: (shard, places.paths.get(name, path)) for name, (shard, path) in clips.items()}
+            return _with_paths(stored, found)
+
+        return cls(record.size, located(record.clips), located(record.removed))
 
     def save(self, results: Path) -> None:
         """Write it into the folder of results."""
         locations = Locations(results / ASSIGNMENT)
-        clips, removed = _with_paths(self.clips, locations.stored), _with_paths(self.removed, locations.stored)
-        atomic.write_json(results / ASSIGNMENT, vars(_Record(self.size, clips, removed, locations.origin)))
+        every = self.removed | self.clips
+        public, stored = _with_paths(every, lambda of: public_path(of, results)), _with_paths(every, locations.stored)
+        hidden = {name: path for name, (_, path) in stored.items() if path != public[name][1]}
+        atomic.write_json(results / PLACES, vars(_Places(locations.origin, hidden)))
+        clips, removed = ({name: public[name] for name in names} for names in (self.clips, self.removed))
+        atomic.write_json(results / ASSIGNMENT, {"size": self.size, "clips": clips, "removed": removed})
 
     def updated(self, sources: Mapping[str, str], size: int, started: Container[int]) -> Assignment:
         """The assignment of these clips. New ones fill up the last shard and then open further ones.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterator
+from pathlib import Path
 
 import pyarrow as pa
 
@@ -13,6 +14,7 @@ from everypoint.data.video.sources.names import SHOT
 from everypoint.dataset.assignment import Clips
 from everypoint.dataset.clip_tables import SCHEMA, Row, joined
 from everypoint.dataset.layout import ASSIGNMENT, DONE, UNFINISHED, Layout
+from everypoint.dataset.public_paths import absolute_path
 from everypoint.errors import shown, some
 
 NO_ROW = "its shard has not finished, or the table of that shard is missing"
@@ -21,10 +23,11 @@ NO_TRACKS = "its file of tracks is missing"
 logger = logging.getLogger(__name__)
 
 
-def with_present_sources(rows: pa.Table, recorded: Clips) -> pa.Table:
-    """The rows with the paths at which their sources are now. A table has those of the run that wrote it."""
+def with_present_sources(rows: pa.Table, recorded: Clips, results: Path) -> pa.Table:
+    """The rows with the absolute paths at which their sources are now. A table has only their public paths."""
     sources = [
-        recorded.get(name if shots is None else SHOT.sub(r"\g<parent>", name), (0, source))[1]
+        recorded.get(name if shots is None else SHOT.sub(r"\g<parent>", name), (0, ""))[1]
+        or absolute_path(source, results)
         for name, shots, source in zip(*(rows[of].to_pylist() for of in ("name", "shots", "source")), strict=True)
     ]
     return rows.set_column(rows.column_names.index("source"), "source", pa.array(sources, pa.string()))

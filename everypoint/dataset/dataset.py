@@ -50,7 +50,7 @@ class ShardFiles(Layout):
     def rows(self) -> pa.Table:
         """One row per clip, also for those whose shards are missing."""
         recorded = Assignment.load(self.results).clips
-        rows = with_present_sources(without_superseded(self, read_tables(self)), recorded)
+        rows = with_present_sources(without_superseded(self, read_tables(self)), recorded, self.results)
         return with_missing_clips(self, rows, recorded)
 
     def read(self, row: Mapping[str, Any]) -> StoredTracks:

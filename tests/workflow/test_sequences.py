@@ -1,6 +1,7 @@
 """After any sequence of ordinary actions, the results equal a fresh run's, and nothing valid was computed twice.
 
 Between runs, results are also copied, moved, linked and partly lost, and a stage is corrected. No run loses a model.
+Published files are edited, removed and renamed too. No run loses an edit, or leaves an outdated documented path.
 
 ``EVERYPOINT_SEQUENCES=0:200`` runs the seeds 0 to 199 instead of the first few.
 """
@@ -137,8 +138,40 @@ def link_and_clean(folder):
 
 def models():
     """The hashes of the models in the results and in their store."""
-    folders = [*Path("results").glob("[!.]*/optimize"), *Path("results/.store").glob("**")]
-    return {sha256(path) for folder in folders for path in folder.glob("*/model.pt")}
+    folders = [
+        *Path("results").glob("[!.]*/optimize"),
+        *Path("results").glob("*/edited/optimize"),
+        *Path("results/.store").glob("**"),
+    ]
+    return {sha256(path) for folder in folders for path in folder.glob("*/model*.pt")}
+
+
+class Editor:
+    """Changes published files as a user would, and remembers the contents that no run may destroy."""
+
+    PATTERNS = ("*/tracks/*/tracks.*", "*/optimize/*/model.pt", "*/queries/queries.npz", "metrics.csv", "report.html")
+
+    def __init__(self, chance):
+        self._chance, self._contents = chance, set()
+
+    def act(self):
+        paths = [path for pattern in self.PATTERNS for path in sorted(Path("results").glob(pattern))]
+        paths = [path for path in paths if sha256(path) not in self._contents]
+        if not paths:
+            return "nothing is published"
+        path, action = self._chance.choice(paths), self._chance.choice(["edit", "save", "remove", "rename"])
+        content = path.read_bytes() + self._chance.randbytes(8)
+        if action != "edit":  # which writes into the file, and so into its hard link
+            path.unlink()
+        if action != "remove":
+            path = path.with_name(f"my-{len(self._contents)}{path.suffix}") if action == "rename" else path
+            path.write_bytes(content)
+            self._contents.add(sha256(path))
+        return f"{action} {path}"
+
+    def has_lost_an_edit(self):
+        visible = (path for path in Path("results").glob("**/*", recurse_symlinks=True) if "/." not in path.as_posix())
+        return not self._contents <= {sha256(path) for path in visible if path.is_file()}
 
 
 class Kill(BaseException):
@@ -275,6 +308,7 @@ class PerVideo:
                 if output.count("    wildcards:") >= last:
                     kill(process)
         assert trouble or process.returncode == 0, output
+        self.has_started = "    wildcards:" in output or process.returncode == 0
         jobs = map(str.split, Run(process.returncode, output).jobs)
         return [job[1] for job in jobs if job[0] in ("flow", "matches", "optimize") and job[1:]]
 
@@ -286,6 +320,7 @@ def check_sequence(mode, seed):
     chance, story = random.Random(seed), []
     project = Project(chance, mode.names)
     project.ACTIONS += mode.more_actions
+    editor = Editor(random.Random(f"edits {seed}"))
 
     def run(trouble):
         story.append(trouble or "run")
@@ -297,6 +332,9 @@ def check_sequence(mode, seed):
             assert not mode.has(name, states[name]), f"{name} was computed twice: {story}"
         for name, state in states.items():
             mode.note(name, state, trouble)
+        assert not editor.has_lost_an_edit(), story
+        if isinstance(mode, PerVideo) and mode.has_started:
+            assert_current_or_absent(mode, project, story, is_mistake=trouble == "mistake")
 
     run("")
     chore_chance = random.Random(f"chores {seed}")
@@ -304,8 +342,19 @@ def check_sequence(mode, seed):
         story.append(chore)
         mode.handle_results(chore, chore_chance)
         story.append(project.act())
+        story += [editor.act() for _ in range(2 * isinstance(mode, PerVideo))]
         run(chance.choice(["", "", "", "kill", "read error", "mistake"]) if step < mode.steps - 1 else "")
     assert_equal_to_fresh_results(mode, project, story)
+
+
+def assert_current_or_absent(mode, project, story, *, is_mistake):
+    """A table is exempt if its key file was left out of a copy, and the run was killed before it could replace it."""
+    for name in project.state["clips"]:
+        table = Path("results", name, "tracks/motion-model/tracks.csv")
+        if table.exists() and (story[-1] != "kill" or table.with_name(".key.json").exists()):
+            assert not is_mistake, story
+            fresh = run_stage("tracks", project.folder / name, "fresh", **mode.keys | project.keys())
+            assert table.read_bytes() == fresh.with_name("tracks.csv").read_bytes(), (name, story)
 
 
 def assert_equal_to_fresh_results(mode, project, story):

@@ -8,7 +8,7 @@ import everypoint
 from everypoint.base.artifacts import atomic
 from everypoint.interfaces.commands.run.clean import clean
 from everypoint.pipeline.plan.in_process import run_stage
-from tests.workflow.conftest import Run, Workflow, add_scene, sha256
+from tests.workflow.conftest import TINY, Run, Workflow, add_scene, sha256
 
 pytestmark = pytest.mark.slow  # the tests share one finished run
 MODEL = "clip/optimize/motion-model/model.pt"
@@ -150,3 +150,28 @@ def test_clean_stays_inside_its_own_results(tmp_path):
     (tmp_path / "shortcut").symlink_to(mine)
     assert "left alone" in clean(tmp_path / "shortcut")
     assert [(folder / inner).exists() for folder in (mine, theirs, mine / "copy")] == [False, True, True]
+
+
+def test_clean_deletes_the_intermediate_results_of_former_options(workspace):
+    def with_gaps(*gaps):
+        flow = TINY["overrides"]["all"]["flow"] | {"gaps": list(gaps)}
+        changes = TINY["overrides"] | {"all": TINY["overrides"]["all"] | {"flow": flow}}
+        work.configure(methods=["motion-model"], overrides=changes)
+
+    def counts():
+        return [len(list(work.results.glob(of))) for of in ("clip/flow/*", ".store/keys/flow/*/", "clip/matches/*")]
+
+    work = workspace()
+    add_scene(work.videos, "clip", frames=4, truth=False)
+    for gaps in ((1,), (1, 2)):
+        with_gaps(*gaps)
+        work.finished()
+    planned = clean(work.results, dry_run=True)
+    assert counts() == [2, 2, 2]
+    assert clean(work.results).splitlines()[:-1] == planned.splitlines()[:-1]
+    assert counts() == [1, 1, 1]
+    assert work.finished("-n").jobs == []
+    with_gaps(1, 3)
+    work.finished("--until", "flow")  # no result uses these flows yet
+    clean(work.results)
+    assert "flow" not in work.finished().rules

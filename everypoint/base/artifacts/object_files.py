@@ -7,7 +7,6 @@ from collections.abc import Collection
 from pathlib import Path
 
 from everypoint.base.artifacts.folder import remove_published
-from everypoint.base.artifacts.runs import notes
 
 TABLE = "objects.csv"
 BOXES = "boxes"
@@ -27,20 +26,3 @@ def remove_cutouts(folder: Path, keep: Collection[Path] = ()) -> None:
     for path in (folder / "cutout", *mattes):
         if path not in keep:
             remove_published(path)
-
-
-def remove_objects(folder: Path) -> None:
-    """Delete what the stage has written for a video that has no objects any more."""
-    if not (folder / "objects.json").is_file():
-        return
-    (folder / "objects.json").unlink()
-    remove_cutouts(folder)
-    remove_published(folder / "masks")
-    remove_published(folder / BOXES)
-    if is_our_table(folder / TABLE):
-        (folder / TABLE).unlink()
-    for path in (*folder.glob("stored/*.npz"), folder / notes.FILE):
-        path.unlink(missing_ok=True)
-    for path in (folder / "stored", folder):
-        with contextlib.suppress(OSError):  # it is not empty
-            path.rmdir()

@@ -20,8 +20,13 @@ from everypoint.pipeline.stages.framework.publishing import publish
 
 
 def main(words: Sequence[str]) -> None:
-    """Run one job. Without ``--log`` it logs to the terminal, and an error keeps its traceback."""
+    """Run one job. Without ``--log`` it logs to the terminal, and an error keeps its traceback.
+
+    ``@FILE`` in place of the flags names a JSON file that lists them.
+    """
     name, *flags = words or ["--help"]
+    if len(flags) == 1 and flags[0].startswith("@"):
+        flags = atomic.read_json(flags[0].removeprefix("@"))
     if name in stage_modules():
         command = Command(stage_named(name), flags)
         job.run(command.job, command.run)

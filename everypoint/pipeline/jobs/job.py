@@ -17,7 +17,7 @@ from everypoint import __version__
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.locks import remove, take, wait_for
 from everypoint.base.artifacts.read_errors import is_damage, is_transient
-from everypoint.base.artifacts.runs import events
+from everypoint.base.artifacts.runs import edits, events
 from everypoint.base.artifacts.runs.heartbeat import beating, wait_for_silence
 from everypoint.base.artifacts.runs.result import documented_path, final_failure_path, record_path
 from everypoint.base.artifacts.runs.set_aside import remove as remove_path
@@ -185,12 +185,21 @@ def _start(log: Path, name: str) -> None:
     )
     logger.setLevel(logging.DEBUG)
     logging.captureWarnings(True)
+    edits.logger.handlers[:] = [_Notices()]
     logging.raiseExceptions = False  # else a full disk prints a traceback for every line of the log
     place = slurm.describe() or f"process {os.getpid()}"
     logger.info("%s, everypoint %s, %s", name, __version__, place)
     if events.wanted():
         progress.listeners[:] = [_teller(log)]
         first_use.listeners[:] = [lambda notice: events.tell("wait", text=notice)]
+
+
+class _Notices(logging.Handler):
+    """Shows a message on the terminal too, because few people read the log of a job that has succeeded."""
+
+    def emit(self, record: logging.LogRecord) -> None:
+        events.tell("warning", text=record.getMessage())
+        sys.stderr.write(f"{record.getMessage()}\n")
 
 
 def _teller(log: Path) -> Callable[[float], None]:

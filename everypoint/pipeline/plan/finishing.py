@@ -10,13 +10,15 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from everypoint.applications.report.collect import collect
-from everypoint.base.artifacts.runs.key import KEY_FILE, load_key
+from everypoint.base.artifacts.runs.edits import foreign_files, move_aside
+from everypoint.base.artifacts.runs.key import KEY_FILE, files_in, load_key
 from everypoint.errors import EverypointError, ResourceError, ends_with_a_sentence
 from everypoint.pipeline.plan.plan import Plan
+from everypoint.pipeline.plan.report_files import save_edits, writing_report
 from everypoint.pipeline.plan.rules import report_key
 from everypoint.pipeline.stages import report
 from everypoint.pipeline.stages.framework.declaration import Step
-from everypoint.pipeline.stages.framework.keyed import is_stored
+from everypoint.pipeline.stages.framework.keyed import CHECKED_WHEN_READ, is_stored
 from everypoint.pipeline.stages.framework.publishing import keep, publish
 
 logger = logging.getLogger(__name__)
@@ -37,6 +39,17 @@ def fill_store(plan: Plan, *, before_deleting: bool) -> None:
     with contextlib.suppress(ResourceError):
         if results.is_dir() and store.root.is_dir() and results.resolve() not in dict(store.users()):
             store.register(results)
+
+
+@ends_with_a_sentence()
+def save_all_edits(plan: Plan) -> None:
+    """Move aside the files that Snakemake's ``--delete-all-output`` would delete, although no run has written them."""
+    for video in map(plan.video, plan.videos.all_parts()):
+        for job in (job for step in video.steps.values() if step.stage.is_published for job in step.jobs()):
+            folder = Path(plan.places.documented(job))
+            names = set(job.stage.outputs or files_in(folder, ["*"])) - {CHECKED_WHEN_READ}
+            move_aside(foreign_files(folder, names, load_key(folder / KEY_FILE)), Path(video.results))
+    save_edits(Path(plan.results), plan.report_files)
 
 
 def forget_failures(plan: Plan) -> None:
@@ -70,9 +83,8 @@ def publish_finished(plan: Plan, steps: Iterable[Step]) -> None:
 def write_report(plan: Plan) -> None:
     """The job of the rule report."""
     results, made = Path(plan.results), plan.all_made()
-    (results / "report" / KEY_FILE).unlink(missing_ok=True)
-    report.run(results, made, plan.report_presets(), plan.config.report, plan.streamed_sources(), plan.experiment)
-    report_key(plan).with_files(results, plan.report_files).save(results / "report" / KEY_FILE)
+    with writing_report(results, plan.report_files, report_key(plan).digest):
+        report.run(results, made, plan.report_presets(), plan.config.report, plan.streamed_sources(), plan.experiment)
 
 
 def write_partial_report(plan: Plan) -> None:
@@ -83,11 +95,11 @@ def write_partial_report(plan: Plan) -> None:
     if not plan.videos.entries:
         return
     results = Path(plan.results)
-    for name in ("summary.json", KEY_FILE):
-        (results / "report" / name).unlink(missing_ok=True)
+    (results / "report" / "summary.json").unlink(missing_ok=True)
     try:
-        found = collect(results, plan.all_made(), plan.report_presets(), plan.streamed_sources())
-        report.write(results, found, plan.report_presets(), plan.config.report, plan.experiment)
+        with writing_report(results, plan.report_files):
+            found = collect(results, plan.all_made(), plan.report_presets(), plan.streamed_sources())
+            report.write(results, found, plan.report_presets(), plan.config.report, plan.experiment)
     except EverypointError as error:
         sys.stderr.write(f"everypoint: there is no report: {error}\n")
     except Exception as error:  # noqa: BLE001 - see above

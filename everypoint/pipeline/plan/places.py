@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import glob
 import os
 from collections.abc import Callable
 from pathlib import Path
@@ -84,7 +85,9 @@ class Places:
 
     def _former_folder(self, step: Step) -> Path | None:
         folders = [Path(self.documented(step))]
-        if not step.stage.is_published:
+        if step.stage.is_published:  # a run withdraws it from its documented path before the jobs start
+            folders += map(Path, glob.glob(glob.escape(self.folder(step, "\0")).replace("\0", "*")))
+        else:
             whole = Path(self._results, step.video.name, step.stage.folder)
             folders += [folder / step.part for folder in whole.glob(f"{step.name}-*")]
         return next((folder for folder in folders if (folder / (step.stage.result or KEY_FILE)).exists()), None)

@@ -8,8 +8,8 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
+from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.locks import take
-from everypoint.base.artifacts.object_files import remove_objects
 from everypoint.base.artifacts.runs.heartbeat import beating
 from everypoint.base.artifacts.runs.run_options import save_run_options
 from everypoint.data.video.sources.recorded import SOURCES, RecordedSource, read_sources, write_sources
@@ -18,6 +18,7 @@ from everypoint.errors import InputError, ResourceError, ends_with_a_sentence
 from everypoint.pipeline.plan.plan import Plan
 
 LOCK = ".everypoint.lock"
+PLANNED = ".planned.json"  # the keys of the intermediate results of the last run, which `everypoint clean` keeps
 HEADER = "# The configuration of the last `everypoint run`; the next one replaces this file.\n"
 MADE = ("report.html", "metrics.csv", "report")  # beside the videos' folders
 OTHER = "name another folder for the results"
@@ -33,10 +34,11 @@ def open_results(plan: Plan) -> None:
     folder = Path(plan.results)
     lock_results(folder)
     claim(plan)
-    for video in plan.videos.all_parts():
-        if not plan.has_objects(video):
-            remove_objects(folder / video / "objects")
     save_run_options(folder, plan.config)
+    steps = (step for video in plan.videos.all_parts() for step in plan.video(video).steps.values())
+    intermediates = {plan.places.key(step).digest for step in steps if step.stage.per == "method"}
+    if intermediates or (folder / PLANNED).exists():
+        atomic.write_json(folder / PLANNED, sorted(intermediates))
 
 
 def lock_results(folder: Path) -> None:

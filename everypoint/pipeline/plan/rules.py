@@ -20,11 +20,13 @@ from snakemake.io import ancient
 from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
 from everypoint.data.assets.registry import registry
 from everypoint.data.video.sources.content import cached_sha256
+from everypoint.data.video.sources.source_files import source_files
 from everypoint.errors import InputError, ends_with_a_sentence
 from everypoint.pipeline.jobs.device import device_of_job
 from everypoint.pipeline.jobs.gpu_requests import NEEDED_GPUS, requested_gpus
 from everypoint.pipeline.jobs.parts import part_of
 from everypoint.pipeline.plan import changes
+from everypoint.pipeline.plan.patches.files import users_file
 from everypoint.pipeline.plan.plan import Plan, expanded
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.rule_names import our_name, with_signature
@@ -32,7 +34,7 @@ from everypoint.pipeline.stages import report
 from everypoint.pipeline.stages.framework.command import RESTORING, flags_of, words_of
 from everypoint.pipeline.stages.framework.declaration import Input, Role, Step, all_stages
 from everypoint.pipeline.stages.framework.keys import weight_file, weights_of
-from everypoint.pipeline.stages.framework.video import CACHE, source_files
+from everypoint.pipeline.stages.framework.video import CACHE
 
 NOW = f"{CACHE}/now"  # a folder, of which Snakemake compares no checksum
 SPECIAL = re.compile(r"[{}<>]|^\s|\s$|^\./|//")  # Snakemake misreads such paths, or warns of them
@@ -127,9 +129,7 @@ class Rules:
         """The input function for the user's videos, labels and weights. Their content counts, and not their times."""
         step = self.step(wildcards)
         own = (path.as_posix() for path in (*step.files(), *self._weight_files(step)))
-        files = [
-            ancient(path) for path in own if path.isprintable() and not SPECIAL.search(path) and os.path.exists(path)
-        ]
+        files = [users_file(of) for of in own if of.isprintable() and not SPECIAL.search(of) and os.path.exists(of)]
         if self._places.is_finished(step) and not self.is_forced(step):
             return files
         folder = self._places.folder(step)
@@ -174,7 +174,11 @@ class Rules:
         if not entry or entry.is_part or not (step.stage.role is Role.DECODING or step.stage.stored):
             return None  # other clips may be added to the file of a part
         files = source_files(entry)
-        return [videos.content(*files), videos.snapshot(*files), bool(frames.max_frames or frames.end_time)]
+        return [
+            videos.source_content(step.video.name),
+            videos.snapshot(*files),
+            bool(frames.max_frames or frames.end_time),
+        ]
 
     @functools.cached_property
     def _is_silent(self) -> bool:

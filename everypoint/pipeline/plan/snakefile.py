@@ -9,7 +9,7 @@ from typing import Any
 from everypoint.config.shards import has_shards
 from everypoint.data.assets.datasets import downloads_allowed
 from everypoint.errors import ResourceError
-from everypoint.pipeline.plan import changes, driver, finishing, flags, frozen, settings
+from everypoint.pipeline.plan import changes, driver, finishing, flags, frozen, settings, withdrawal
 from everypoint.pipeline.plan.advice import advise, recommend_shards
 from everypoint.pipeline.plan.cluster.bundles import share_gpus
 from everypoint.pipeline.plan.cluster.requests import fit_requests
@@ -19,13 +19,16 @@ from everypoint.pipeline.plan.display.closing import closing_summary
 from everypoint.pipeline.plan.make import CACHE
 from everypoint.pipeline.plan.patches.apptainer import use_image
 from everypoint.pipeline.plan.patches.commands import start_commands
+from everypoint.pipeline.plan.patches.files import keep_documented_files, protect_outputs, tolerate_missing_inputs
 from everypoint.pipeline.plan.patches.handlers import around_the_jobs, before_the_jobs_of_a_node
 from everypoint.pipeline.plan.patches.importing import restore_default_target, share_memory_among_our_jobs
 from everypoint.pipeline.plan.patches.invocation import command_line, find_files_of_profiles, runs_jobs
 from everypoint.pipeline.plan.patches.logs import name_logs
 from everypoint.pipeline.plan.patches.planning import before_planning
 from everypoint.pipeline.plan.patches.provenance import leave_reruns_to_keys
+from everypoint.pipeline.plan.patches.wildcards import release_wildcards
 from everypoint.pipeline.plan.plan import Plan
+from everypoint.pipeline.plan.report_files import save_edits
 from everypoint.pipeline.plan.resources.estimate import warn_of_disk
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.resources.placement import is_for_a_cluster
@@ -51,6 +54,7 @@ def load_plan(workflow: Any) -> tuple[Plan, Needs, Rules]:
     is_module = not workflow.modifier.is_main_snakefile()
     find_files_of_profiles()
     leave_reruns_to_keys()
+    tolerate_missing_inputs()
     fit_requests()
     closing_summary.listen()
     if not is_module:
@@ -101,6 +105,7 @@ def _prepare_driver(workflow: Any, rules: Rules, keys: dict[str, Any], source: s
 
     def end() -> None:
         finishing.publish_finished(plan, announce.steps_of(workflow, rules, with_finished=True))
+        withdrawal.withdraw_at_the_end(plan, announce.steps_of(workflow, rules))
 
     frozen.pass_on_to_jobs(workflow)
     around_the_jobs(workflow, start, end)
@@ -110,6 +115,9 @@ def _prepare_driver(workflow: Any, rules: Rules, keys: dict[str, Any], source: s
         deletes = bool(arguments and arguments.delete_all_output and not arguments.dryrun)
         if deletes or runs_jobs():
             finishing.fill_store(plan, before_deleting=deletes)
+        if deletes:
+            finishing.save_all_edits(plan)
+        protect_outputs(lambda: save_edits(Path(plan.results), plan.report_files))
         announce.announce_jobs(workflow, rules)
 
 
@@ -120,6 +128,8 @@ def _share_gpus(scheduler: Any, plan: Plan) -> None:
 def finish_rules(workflow: Any, needs: Needs, former_target: str | None) -> None:
     """Call this after the last rule. ``former_target`` is the workflow's default target before the first one."""
     name_logs(workflow, needs.plan.results)
+    release_wildcards(workflow)
+    keep_documented_files(workflow)
     start_commands(workflow)
     use_image(workflow, needs.plan.config.apptainer_image)
     if not workflow.modifier.is_main_snakefile():
@@ -155,4 +165,6 @@ def start_run(workflow: Any, needs: Needs) -> None:
     fetch_weights(plan, {(step.stage.name, step.name) for step in steps if not rules.restores(step)})
     warn_of_disk(plan, coming)
     advise(needs, coming)
+    withdrawal.save_edited_intermediates(plan, steps)
+    withdrawal.withdraw_outdated(plan, plan.videos.all_parts())
     closing_summary.follow(workflow, rules)

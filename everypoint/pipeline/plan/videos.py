@@ -22,9 +22,9 @@ from everypoint.data.video.sources.content import content_of
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.growth import snapshot_of
 from everypoint.data.video.sources.names import SHOT
+from everypoint.data.video.sources.source_files import whole_content
 from everypoint.data.video.sources.tapvid import frames_content
 from everypoint.errors import ArtifactError, InputError, nearest
-from everypoint.pipeline.stages.framework.video import source_files
 
 if TYPE_CHECKING:
     from everypoint.data.video.sources.identity import Part
@@ -123,7 +123,9 @@ class Videos:
     def source_content(self, name: str) -> str:
         """A digest of a video's source. That of a range or of a container's member ignores the rest of its file."""
         entry = self.entry(name)
-        return self._parts[entry.name].content if entry.is_part else self.content(*source_files(entry))
+        if (own := f"\0source\0{entry.name}") not in self.digests:
+            self.digests[own] = self._parts[entry.name].content if entry.is_part else whole_content(entry, self.cache)
+        return self.digests[own]
 
     def pixel_content(self, name: str) -> str:
         """A digest of a video's frames alone, if its source also contains labels; else empty."""

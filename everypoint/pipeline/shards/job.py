@@ -16,6 +16,7 @@ from everypoint.base.artifacts import atomic
 from everypoint.base.host import progress
 from everypoint.dataset.clip_tables import Row, listed_columns
 from everypoint.dataset.layout import DONE, FAILED, UNFINISHED, Layout
+from everypoint.dataset.public_paths import public_path, without_folders
 from everypoint.errors import ResourceError, some
 from everypoint.pipeline.plan.lists.naming import source_text
 from everypoint.pipeline.plan.shards.orders import Order
@@ -105,7 +106,9 @@ def _refresh_row(order: Order, task: Task, store: ShardStore) -> bool:
     if (old := store.rows.get(task.name)) is None:
         return False
     if _is_valid(order, task, old):
-        store.rows[task.name] = old | _identity(task) | ({"attempt": None, "cause": None} if old.get("attempt") else {})
+        store.rows[task.name] = (
+            old | _identity(task, store.results) | ({"attempt": None, "cause": None} if old.get("attempt") else {})
+        )
         return True
     if old.get("attempt") and last_try(old)["stamp"] == task.stamp and order.policy.keeps(last_try(old), task):
         store.rows[task.name] = old | listed_columns(task.entry)
@@ -115,11 +118,16 @@ def _refresh_row(order: Order, task: Task, store: ShardStore) -> bool:
 
 def _track(task: Task, upcoming: Task | None, store: ShardStore, supervisor: Supervisor) -> None:
     """Track a clip and journal its result. The ``upcoming`` one is decoded meanwhile."""
-    row, started = _identity(task) | {"content": task.content(), "options": task.options.digest}, time.time()
+    row, started = (
+        _identity(task, store.results) | {"content": task.content(), "options": task.options.digest},
+        time.time(),
+    )
     row |= {"version": task.options.version, "finished": started, "shots": 0 if task.shot else None}
     store.add(row | {"status": UNFINISHED, "cause": INTERRUPTED})  # the next record replaces it
     outcome, tracks = supervisor.track(task, upcoming)
     row = row | {"seconds": time.time() - started} | outcome | {"finished": time.time()}
+    source = source_text(task.entry.path)
+    row |= {name: without_folders(row[name], source) for name in ("cause", "warnings") if row.get(name)}
     if row["status"] == FAILED:
         row[KEEPS_TRACKS] = _is_same_clip(task, store.rows[task.name])
     store.add(row, tracks)
@@ -134,8 +142,8 @@ def _is_same_clip(task: Task, row: Row) -> bool:
     return has_key(row, task) and (not is_readable or bool(entry.listing.problem) or _has_same_files(task, row))
 
 
-def _identity(task: Task) -> Row:
+def _identity(task: Task, results: Path) -> Row:
     """The columns that tell which files a row belongs to."""
     path = task.entry.path
-    about = {"name": task.name, "source": source_text(path), "source_bytes": source_bytes(path)}
+    about = {"name": task.name, "source": public_path(source_text(path), results), "source_bytes": source_bytes(path)}
     return about | {"stamp": task.stamp} | listed_columns(task.entry)

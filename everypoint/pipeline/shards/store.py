@@ -42,6 +42,7 @@ class ShardStore:
 
     def __init__(self, layout: Layout, shard: int) -> None:
         self._layout, self._shard, self._table = layout, shard, layout.table(shard)
+        self.results = layout.results
         self._stages = [*(name for name, stage in all_stages().items() if stage.table), "tracks"]
         self._files: dict[tuple[str, int], dict[str, str]] = {}  # the result keys in each file, by stage and part
         for stage in self._stages:

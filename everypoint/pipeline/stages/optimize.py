@@ -102,6 +102,7 @@ STAGE = Stage(
     kept=("model.pt", "train.jsonl", "events", SNAPSHOTS),
     sections=lambda _: ("model", "optimize", "long_tracks.losses"),
     unkeyed=("annotations",),  # snapshots never change the fit
+    reads_source=lambda step, _: bool(step.options.optimize.score_every) and step.entry.kind == "tapvid",
     methods=lambda step: [step.options.model, step.options.optimize],
     corrections=corrections,
     former=_former,

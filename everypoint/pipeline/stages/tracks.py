@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from everypoint.base.artifacts.runs.key import UNFINISHED
 from everypoint.base.artifacts.stored_tracks import load_tracks, save_tracks, save_tracks_csv
+from everypoint.base.artifacts.video import load_meta
 from everypoint.config.cost import Cost
 from everypoint.config.trackers import ModelPreset, PluginPreset, Preset
 from everypoint.data.video.sources.discover import Entry
@@ -125,6 +126,7 @@ STAGE = Stage(
     kept=("tracks.npz",),
     relabel=relabel,
     corrections=_corrections,
+    reads_source=lambda step, frames: not step.arguments.get("resized") and load_meta(frames).shrunk,
     weights=lambda step: [] if step.options.fits_model else [step.options],  # a fitted model needs none
     loads_bundled_weights=True,
     gpu_speed=8.0,

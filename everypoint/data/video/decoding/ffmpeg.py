@@ -69,6 +69,7 @@ class Stream:
     called_interlaced: bool = False  # whatever its pictures are
     untagged_hd: bool = False  # no word about its colours, which are then those of HD video
     rotated: bool = False  # by any angle
+    upright: tuple[str, ...] = ()  # the filters that crop, turn and mirror its frames as its container demands
     levels: tuple[float, float] | None = None  # the 16-bit values that become black and white, if it uses few
     colours: Colours = BT709
     span: range | None = None  # its bytes, if ``path`` is a tar file
@@ -185,6 +186,7 @@ def _stream(path: Path, container: str, span: range | None, header: dict[str, An
         rotated=header["turn"] != 0,
         pixels=pixels,
         number=header["number"],
+        upright=tuple(header["upright"]),
         span=span,
         fields=fields,
         called_interlaced=bool(fields),

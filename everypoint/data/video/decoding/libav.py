@@ -89,6 +89,7 @@ class Source:
             "start": self.start or self.container.start_time or 0,
             "aspect": float(video.sample_aspect_ratio or codec.sample_aspect_ratio or 1),
             "turn": _turn(codec),
+            "upright": [f"{name}={setting}" for name, setting in _upright(codec)],
             "colours": [codec.colorspace, codec.color_primaries, codec.color_trc],
             "field_order": codec.field_order,
             "audio": bool(self.container.streams.audio),

@@ -264,7 +264,7 @@ def times_of(paths: Sequence[Path], selection: Selection = UNSELECTED) -> list[f
 def _by_axes(path: Path, selection: Selection) -> tuple[list[Page], list[str]]:
     """The selected image of each moment by the axes in the header, and warnings about the other images."""
     images, header, name, notes = _all_pages(path), header_of(path), shown(path.name), []
-    if not header.fields and (other := _metadata_path(path)) != path:
+    if not header.fields and (other := metadata_path(path)) != path:
         why = f"its channels are described in {shown(other.name)}, which is missing or unreadable"
         raise InputError(f"{name} cannot be read", why, "put that file beside it, and keep the original names")
     with _pages_in(path, for_axes=True) as pages:
@@ -347,7 +347,7 @@ def header_of(path: Path) -> Header:
 
 def _ome_layout(path: Path) -> ome.Layout | None:
     """Which page shows which moment; None if the file has no OME-XML that tells that."""
-    return _cached_layout(path, *stamp_of(_metadata_path(path)))
+    return _cached_layout(path, *stamp_of(metadata_path(path)))
 
 
 @cached_per_file(256)
@@ -362,14 +362,14 @@ def _cached_layout(path: Path, *_metadata_stamp: int) -> ome.Layout | None:
 
 
 @cached_per_file(256)
-def _metadata_path(path: Path) -> Path:
+def metadata_path(path: Path) -> Path:
     """The file whose OME-XML describes this one: itself, or the one that it names."""
     root = _ome_xml(path)
     return path.parent / ((root is not None and _file_name(ome.metadata_file(root))) or path.name)
 
 
 def _series_xml(path: Path) -> ET.Element | None:
-    return _ome_xml(described) if (described := _metadata_path(path)).is_file() else None
+    return _ome_xml(described) if (described := metadata_path(path)).is_file() else None
 
 
 @cached_per_file(2)

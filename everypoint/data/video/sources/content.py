@@ -10,7 +10,7 @@ import functools
 import hashlib
 import os
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from stat import S_ISREG
@@ -79,14 +79,14 @@ def _cache(folder: Path | None) -> _Cache:
 
 
 @retried
-def content_of(paths: Sequence[Path], cache_folder: Path | None = None) -> str:
+def content_of(paths: Sequence[Path], cache_folder: Path | None = None, skipped: Collection[str] = ()) -> str:
     """16 hex digits for the contents of files, and for the names and contents of all files in folders.
 
     Files that are no ordinary ones, such as pipes, are left out. What cannot be read counts by its size; the job that
-    needs it explains the error.
+    needs it explains the error. The files with the ``skipped`` names in the first folder are left out too.
     """
-    files = [file for path in paths for file in _files(path)]
-    name = "\0".join(map(os.path.abspath, paths))
+    files = [file for n, path in enumerate(paths) for file in _files(path) if n or file.name not in skipped]
+    name = "\0".join([*map(os.path.abspath, paths), *["selected"] * bool(skipped)])
     return _cache(cache_folder).digest(name, files, lambda: _content(files))
 
 

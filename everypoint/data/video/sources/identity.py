@@ -6,7 +6,7 @@ import hashlib
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -15,6 +15,7 @@ from everypoint.base.artifacts.read_errors import is_transient, retried
 from everypoint.config.cost import Size
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.cache import cached_per_file, recall, remember, stamp_of
+from everypoint.data.video.decoding.colours import BT709
 from everypoint.data.video.decoding.containers import JOINABLE
 from everypoint.data.video.decoding.ffmpeg import Stream
 from everypoint.data.video.decoding.packets import FrameIndex, range_index
@@ -24,12 +25,15 @@ from everypoint.data.video.decoding.stills import is_stills, open_stills
 from everypoint.data.video.memory import GrowingFrames
 from everypoint.data.video.sizes import chosen_frames, working_size
 from everypoint.data.video.sources.archives.webdataset import span_of
+from everypoint.data.video.sources.content import content_of
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.listing import UNLISTED, Listing
+from everypoint.data.video.sources.source_files import companions_of
 from everypoint.errors import InputError
 
 READ_BYTES = 1 << 20
 CACHE = "parts.json"
+USUAL_HEADER = {"upright": (), "colours": BT709, "pixel_aspect": 1.0, "fields": "", "capture_fps": None}
 
 
 class RangeHash(NamedTuple):
@@ -124,12 +128,27 @@ def part_content(entry: Entry, options: FramesOptions) -> str | None:
         check_listing(entry)
         options = in_frames(entry, options)
         if is_stills(entry):
-            return open_stills(entry, options).source_hash()[:16]
-        return video_hash(entry, options)[:16]
+            content, described = open_stills(entry, options).source_hash(), _stack_header(entry)
+        else:
+            content, described = video_hash(entry, options), _video_header(entry)
+        return (fingerprint_of([content, described]) if described else content)[:16]
     except InputError as error:
         if is_transient(error):
             raise
         return fingerprint_of(str(error))[:16]
+
+
+def _video_header(entry: Entry) -> dict[str, Any]:
+    """The fields of a range's header that decide its pixels and times, except those that have their usual values."""
+    if not entry.listing.is_range:  # the hash covers all its bytes
+        return {}
+    stream = cached_stream(entry.path, entry.key)
+    return {name: getattr(stream, name) for name, usual in USUAL_HEADER.items() if getattr(stream, name) != usual}
+
+
+def _stack_header(entry: Entry) -> dict[str, Any]:
+    """The digest of a stack's companion files; empty without any."""
+    return {"companions": content_of(companions)} if (companions := companions_of(entry)) else {}
 
 
 class Part(NamedTuple):
@@ -145,7 +164,8 @@ def describe_parts(clips: Sequence[tuple[Entry, FramesOptions]], cache_folder: P
     by_key, by_name = {}, {}
     for entry, options in clips:
         path = entry.path.absolute()
-        key = fingerprint_of([ascii(path), stamp_of(path), entry.selector, options.depends()])[:32]
+        stamps = list(map(stamp_of, (path, *companions_of(entry))))
+        key = fingerprint_of([ascii(path), stamps, entry.selector, options.depends()])[:32]
         part = None if entry.kind == "images" else known.get(key)  # a folder's stamp misses an edited image
         by_key[key] = by_name[entry.name] = part or Part(part_content(entry, options) or "", size_of(entry))
     if cache_folder and by_key != known:

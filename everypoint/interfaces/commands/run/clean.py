@@ -23,6 +23,7 @@ from everypoint.data.video.cache import recall
 from everypoint.dataset.assignment import Assignment
 from everypoint.dataset.layout import is_dataset
 from everypoint.errors import InputError, ResourceError, shown, some
+from everypoint.interfaces.commands.run.unused_files import decoded_frames, former_intermediates
 from everypoint.pipeline.plan.results import SOURCES, check_free
 from everypoint.pipeline.stages.framework.declaration import all_stages
 
@@ -43,27 +44,30 @@ class Unused(NamedTuple):
     digest: str = ""
 
 
-def clean(folder: Path, *, dry_run: bool = False, earlier: bool = False) -> str:
+def clean(folder: Path, *, dry_run: bool = False, earlier: bool = False, frames: bool = False) -> str:
     """Delete what is unused in a folder of results and its store, or in a store alone. Returns a list of it.
 
     The models of ``earlier`` releases cannot be fitted again, so they are deleted only on request.
+    So are the decoded ``frames``, which the report and the viewer read.
     """
     notes: list[str] = []
     if _is_results(folder):
         stores = _stores_of(folder)
-        unused = list(_in_results(folder, stores, notes))
+        unused = list(_in_results(folder, stores, notes, frames=frames))
     elif (folder / USERS).is_dir():
         stores, unused = [Store(folder)], []
     elif (Store.of(folder).root / USERS).is_dir():  # the folder of everypoint.fit
         stores, unused = [Store.of(folder)], []
     else:
         raise InputError(f"{shown(folder)} is not a folder of results", cure="name the one that a run has written")
-    unused += [item for store in stores for item in _in_store(store, notes)]
+    doomed = {item.path.resolve() for item in unused}
+    unused += [item for store in stores for item in _in_store(store, doomed, notes)]
     irreplaceable = {item for item in unused if item.stage == "optimize" and item.digest.startswith(EARLIER)}
     if irreplaceable and not earlier:
         unused = [item for item in unused if item not in irreplaceable]
         notes.append(f"Models of earlier releases stay ({len(irreplaceable)}). Add --earlier to delete them too.")
-    sizes = {item: size for item in unused if (size := _delete(item, notes, dry_run=dry_run)) is not None}
+    counted: set[tuple[int, int]] = set()
+    sizes = {item: size for item in unused if (size := _delete(item, notes, counted, dry_run=dry_run)) is not None}
     if not dry_run:
         remove_abandoned()
         if any(item.kind == "replaced tracks" for item in sizes) and (assignment := Assignment.load(folder)).removed:
@@ -93,8 +97,8 @@ def _stores_of(results: Path) -> list[Store]:
     return list({store.root.resolve(): store for store in stores}.values())
 
 
-def _in_results(results: Path, stores: list[Store], notes: list[str]) -> Iterator[Unused]:
-    """Damaged files, replaced tracks of shards, and the checkpoints that the last run does not continue."""
+def _in_results(results: Path, stores: list[Store], notes: list[str], *, frames: bool) -> Iterator[Unused]:
+    """Damaged files, replaced tracks of shards, former intermediate results, frames, and abandoned checkpoints."""
     if _is_running(results):
         notes.append(f"A run is using {shown(results)}, so its checkpoints and what it has set aside stay.")
         return
@@ -110,7 +114,9 @@ def _in_results(results: Path, stores: list[Store], notes: list[str]) -> Iterato
                 digest = key.digest if key else path.name.removeprefix(UNFINISHED)
                 if digest not in wanted and not (wanted and pattern == ".*.partial" and _has_wanted(path, wanted)):
                     found.append(Unused("unfinished work", path, store, stage, digest))
-    for item in (item for item in found if item.path.is_dir()):
+    found += [Unused(f"unused results of {stage}", path) for stage, path in former_intermediates(results)]
+    files = [Unused("decoded frames", path) for path in decoded_frames(results, every=frames)]
+    for item in (*(item for item in found if item.path.is_dir()), *files):
         if boundary := _boundary(results, item.path):
             foreign.add(shown(boundary))
         else:
@@ -135,13 +141,13 @@ def _boundary(results: Path, folder: Path) -> Path | None:
     return None
 
 
-def _in_store(store: Store, notes: list[str]) -> Iterator[Unused]:
-    """The entries that no results folder shows, and that no run wants at present."""
+def _in_store(store: Store, doomed: set[Path], notes: list[str]) -> Iterator[Unused]:
+    """The entries that no run wants at present, and that no results folder shows outside the ``doomed`` folders."""
     folders = [(stage, path) for stage in STORED for path in sorted(store.folder(stage).glob("*/"))]
     used: set[str] = set()  # read after the entries, so that one which appears meanwhile stays
     for results, wanted in store.users():
         try:
-            used |= set(_shown_keys(results)) | (wanted if _is_running(results) else set())
+            used |= set(_shown_keys(results, doomed)) | (wanted if _is_running(results) else set())
         except PermissionError:
             notes.append(f"{shown(store.root)} is left alone, because its user {shown(results)} cannot be read.")
             return
@@ -153,8 +159,10 @@ def _in_store(store: Store, notes: list[str]) -> Iterator[Unused]:
             yield Unused("unfinished work" if is_partial else f"unused results of {stage}", path, store, stage, digest)
 
 
-def _shown_keys(folder: Path, depth: int = DEPTH + 1) -> Iterator[str]:
+def _shown_keys(folder: Path, doomed: set[Path], depth: int = DEPTH + 1) -> Iterator[str]:
     """The keys of the results below a folder, also of those that jobs are making."""
+    if folder in doomed:
+        return
     if key := load_key(folder / KEY_FILE):
         yield key.digest
     elif os.path.exists(folder / KEY_FILE) and not os.access(folder / KEY_FILE, os.R_OK):
@@ -162,19 +170,23 @@ def _shown_keys(folder: Path, depth: int = DEPTH + 1) -> Iterator[str]:
     with contextlib.suppress(FileNotFoundError, NotADirectoryError), os.scandir(folder) as items:
         inner = [Path(item) for item in items if depth and item.is_dir()]
         for path in (path for path in inner if not path.name.startswith(".") or KEYED.fullmatch(path.name)):
-            yield from _shown_keys(path, depth - 1)
+            yield from _shown_keys(path, doomed, depth - 1)
 
 
-def _delete(item: Unused, notes: list[str], *, dry_run: bool) -> int | None:
-    """Delete something unless a job is using it, and return its size in bytes."""
+def _delete(item: Unused, notes: list[str], counted: set[tuple[int, int]], *, dry_run: bool) -> int | None:
+    """Delete something unless a job is using it. Returns the bytes of those of its files that are not ``counted``."""
     store = None if dry_run else item.store
     with store.locked(item.stage, item.digest, wait=False) if store else contextlib.nullcontext(True) as is_free:
         if not is_free:
             return None
         try:
-            size = sum(path.stat().st_size for path in item.path.rglob("*") if path.is_file())
+            files = [path for path in (item.path, *item.path.rglob("*")) if path.is_file()]
+            by_inode = {(status.st_dev, status.st_ino): status.st_size for status in map(os.stat, files)}
+            size = sum(by_inode[inode] for inode in by_inode.keys() - counted)  # hard links share their bytes
+            counted |= by_inode.keys()
             if not dry_run:
-                (item.path / KEY_FILE).unlink(missing_ok=True)  # first, so that no run takes the rest for a result
+                for key in (path for path in files if path.name == KEY_FILE):
+                    key.unlink(missing_ok=True)  # first, so that no run takes the rest for a result
                 remove(item.path)
         except FileNotFoundError:  # its job has just finished with it
             return None

@@ -41,6 +41,9 @@ def register(subparsers: argparse._SubParsersAction) -> None:
     clean.add_argument("results", nargs="?", metavar="RESULTS", help="results, or a store (default: as configured)")
     clean.add_argument("-n", "--dry-run", action="store_true", help="only list them")
     clean.add_argument("--earlier", action="store_true", help="also the replaced models of earlier releases")
+    clean.add_argument(
+        "--frames", action="store_true", help="also the decoded frames, which runs decode again if needed"
+    )
     clean.set_defaults(run=run_clean)
     _register_estimate(subparsers)
     _register_config(subparsers)
@@ -163,7 +166,8 @@ def run_clean(arguments: argparse.Namespace) -> None:
     from everypoint.interfaces.commands.run.clean import clean
 
     results = arguments.results or _base(None).get("results", "results")
-    print(clean(Path(results).expanduser(), dry_run=arguments.dry_run, earlier=arguments.earlier))
+    choices = {"dry_run": arguments.dry_run, "earlier": arguments.earlier, "frames": arguments.frames}
+    print(clean(Path(results).expanduser(), **choices))
 
 
 def run_estimate(arguments: argparse.Namespace) -> None:

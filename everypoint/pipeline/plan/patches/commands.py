@@ -10,6 +10,7 @@ import atexit
 import contextlib
 import functools
 import inspect
+import json
 import os
 import shlex
 import subprocess
@@ -25,6 +26,7 @@ from snakemake.shell import shell
 from snakemake.utils import format as fill_in
 
 import everypoint
+from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.runs.key import KEY_FILE, load_key
 from everypoint.base.host import system
 from everypoint.base.host.forkserver import THREADS, ForkServer
@@ -41,6 +43,7 @@ from everypoint.pipeline.stages.framework.declaration import all_stages
 EVERYPOINT = [sys.executable, "-P", "-m", "everypoint"]  # the parameter with which every command begins
 DISABLED = "EVERYPOINT_NO_FORKS"
 LIBRARY = str(Path(sysconfig.get_path("stdlib")).parent / "python")  # begins the paths of the standard library
+MAX_COMMAND_BYTES = 24_000  # Windows allows 32,767 characters, and Linux 128 kB in the one word that a shell gets
 SAMPLING = 3  # seconds between two measurements of a job's memory, each of which walks through its page tables
 OF_ALL = ("everypoint.interfaces.commands.stage", "everypoint.pipeline.plan.finishing", "cv2")
 
@@ -79,7 +82,7 @@ def _start(rule: Any, names: list[str], *values: Any) -> None:
     )
     with explaining_failed_start(our_name(rule.name), Path(job.log[0])):
         if system.WINDOWS and not is_foreign:
-            _without_shell(job, [*EVERYPOINT, *words])
+            _without_shell(job, [*EVERYPOINT, *_within_limit(job, words)])
         elif may_fork and not is_foreign:
             _forked(job, words)
         else:
@@ -87,6 +90,15 @@ def _start(rule: Any, names: list[str], *values: Any) -> None:
     folder = Path(job.output[0]) if os.path.isdir(job.output[0]) else Path(job.output[0]).parent
     if job.bench_record and (key := load_key(folder / KEY_FILE)):  # a restored result has taken its time earlier
         job.bench_record.running_time = max(job.bench_record.running_time or 0.0, key.seconds)
+
+
+def _within_limit(job: Any, words: list[str]) -> list[str]:
+    """The words of a command. If they are too long for a system, its flags go into a file beside the log."""
+    if len(os.fsencode(shlex.join(words))) <= MAX_COMMAND_BYTES:
+        return words
+    path = Path(job.log[0]).with_suffix(".flags.json")
+    atomic.write_text(path, json.dumps(words[2:]))
+    return [*words[:2], f"@{path}"]
 
 
 @functools.cache
@@ -142,6 +154,7 @@ def _in_shell(job: Any, words: list[str], *, is_foreign: bool) -> None:
     python = ["python", "-P", _script(), os.pathsep.join(folders)] if is_foreign else EVERYPOINT
     if job.container_img:
         job.singularity_args = apptainer_arguments(job, [_script(), *folders, *words])
+    words = _within_limit(job, words)
     # Where SLURM signals all processes, a shell in between would end at once, and Snakemake with it.
     prefix = python_home.unsetting(job) + ("exec " if slurm.is_job() else "")
     with forwarding(functools.partial(terminate_command, words)):

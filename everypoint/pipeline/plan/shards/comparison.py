@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import collections
 import functools
+import os
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
@@ -68,7 +69,7 @@ class Comparison:
         if row and row["status"] == DONE and not self._is_intact(shard, row["part"], row["version"]):
             self._replaced[changes.DAMAGED].append(name)
             row = None
-        if row and row["listed"] != listed_columns(task.entry)["listed"]:
+        if row and (row["listed"] != listed_columns(task.entry)["listed"] or os.path.isabs(row["source"])):
             self._to_write.add(shard)
         if row and self._fits(row, task):
             if row["attempt"] or self._earlier.digests.get(name) == row["options"]:  # the user has gone back

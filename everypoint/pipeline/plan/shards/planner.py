@@ -21,6 +21,7 @@ from everypoint.data.video.sources.discover import Entry, without_priors
 from everypoint.dataset.assignment import Assignment
 from everypoint.dataset.clip_tables import Row
 from everypoint.dataset.layout import DONE, Layout, presets_in
+from everypoint.dataset.public_paths import absolute_path
 from everypoint.dataset.superseded import Superseded
 from everypoint.errors import ConfigError, InputError, some
 from everypoint.pipeline.clip.runs import parent_of
@@ -84,7 +85,8 @@ def plan_shards(config: Config, source: str, forced: Collection[str] = (), *, do
     rows = {name: stored_rows(layout) for name, layout in layouts.items()}
     makers = {name: TaskMaker(config, runs, name, has_weights) for name in runs}
     stored = Assignment.load(results)
-    recorded = {_clip_of(row): (row["shard"], row["source"]) for table in rows.values() for row in table}
+    unrecorded = (row for table in rows.values() for row in table if _clip_of(row) not in stored.clips)
+    recorded = {_clip_of(row): (row["shard"], absolute_path(row["source"], results)) for row in unrecorded}
     before = Assignment(stored.size, recorded | stored.clips, stored.removed)
     clips, sources = _chosen_clips(config, runs, before, rows, makers)
     if unknown := sorted(config.per_video.keys() - sources.keys()):
@@ -94,7 +96,7 @@ def plan_shards(config: Config, source: str, forced: Collection[str] = (), *, do
     for name, run in runs.items():
         tasks = [makers[name].task(clip) for clip in clips if _runs_on(config, run, clip)]
         _check_shot_names(tasks, source)
-        _check_removed(config, layouts[name], rows[name], tasks, sources)
+        _check_removed(config, layouts[name], rows[name], tasks, before)
         forced_at = time.time() if any(stage in forced for stage, _ in makers[name].stages) else 0.0
         plan.policies[name] = Policy(config.shards.retry_failed, forced_at)
         if _add_preset(plan, layouts[name], tasks, rows[name], makers[name].keys):
@@ -166,13 +168,16 @@ def _check_shot_names(tasks: list[Task], source: str) -> None:
             raise ConfigError(what, cure="rename one of the two")
 
 
-def _check_removed(config: Config, layout: Layout, rows: Rows, tasks: list[Task], sources: Mapping[str, str]) -> None:
+def _check_removed(config: Config, layout: Layout, rows: Rows, tasks: list[Task], before: Assignment) -> None:
     """Refuse to remove the tracks of many clips, as a wrong list or a disk that is not mounted would."""
     journals = (read_records(layout.journal(shard), verify=False) for shard in layout.journals())
     every = itertools.chain(rows, (record.header for records in journals for record in records))
     finished = {_clip_of(row): row for row in every if row["status"] == DONE}
     paths = {task.entry.name: task.entry.path for task in tasks} if finished else {}
-    lost = [name for name, row in finished.items() if name not in paths or _is_other(row, sources[name], paths[name])]
+    former = {name: path for name, (_, path) in (before.removed | before.clips).items()}
+    lost = [
+        name for name, row in finished.items() if name not in paths or _is_other(row, former.get(name), paths[name])
+    ]
     if len(lost) > config.shards.max_removed:
         raise InputError(
             f"this run would delete the tracks of {len(lost)} clips in {config.results}",
@@ -181,6 +186,6 @@ def _check_removed(config: Config, layout: Layout, rows: Rows, tasks: list[Task]
         )
 
 
-def _is_other(row: Row, source: str, path: Path) -> bool:
+def _is_other(row: Row, former: str | None, path: Path) -> bool:
     """Whether a clip's name now means another video. One of the same size counts as the same one."""
-    return source != row["source"] and source_bytes(path) not in (None, row["source_bytes"])
+    return source_text(path) != former and source_bytes(path) not in (None, row["source_bytes"])

@@ -6,6 +6,7 @@ Results of other stages and the user's files are paths. Options and the source a
 from __future__ import annotations
 
 import argparse
+import contextlib
 import functools
 import json
 import logging
@@ -15,12 +16,14 @@ from typing import Any, get_origin
 
 from everypoint.base.artifacts.read_errors import retried
 from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
-from everypoint.base.artifacts.runs.result import documented_path
+from everypoint.base.artifacts.runs.result import documented_path, with_other_keys
 from everypoint.base.artifacts.runs.store import Store
 from everypoint.config.base import NAMING, Method, Options, method_from, type_arguments
 from everypoint.config.trackers import Preset, parse_preset
 from everypoint.config.user import Config
+from everypoint.data.video.cache import stamp_of
 from everypoint.data.video.sources.discover import Entry
+from everypoint.data.video.sources.source_files import source_files, unread_names
 from everypoint.errors import InputError, ResourceError, shown, some
 from everypoint.pipeline.jobs.job import Job, add_job_flags, job_of
 from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step
@@ -28,7 +31,7 @@ from everypoint.pipeline.stages.framework.expected_files import ExpectedFiles
 from everypoint.pipeline.stages.framework.keyed import KeyedResult
 from everypoint.pipeline.stages.framework.keys import Keys, shot_of, weight_file, weights_of
 from everypoint.pipeline.stages.framework.publishing import finished_key, retire_others
-from everypoint.pipeline.stages.framework.video import CACHE, Video, source_files
+from everypoint.pipeline.stages.framework.video import CACHE, Video
 
 OF_THE_JOB = ("output", "part", "device", "threads", "digest", "video", "preset", "earlier")  # no step has these
 IN_PROCESS = ("footage", "labels", "whole", "table")  # arguments that only Python can pass
@@ -131,6 +134,7 @@ class Command:
         self._folder = flags.output.parent if stage.outputs else flags.output
         inputs = [path for paths in self._inputs.values() for path in paths]
         own: dict[str, Any] = {"fingerprint": flags.key, "has_key": self._is_finished}
+        self._stamps: dict[Path, list[int]] = {}  # of the user's files, when they last gave the wanted key
         self.job: Job = job_of(flags, stage.name, inputs=inputs, outputs=[flags.output], **own)
 
     def run(self) -> None:
@@ -140,12 +144,10 @@ class Command:
             logger.info("this job runs because %s", flags.why)
         store = Store(flags.store)
         result = KeyedResult.of(step, Key(flags.key), self._folder, store, is_forced=bool(flags.force))
-        result.make(retried(self._compute), self._derive)
+        result.make(retried(self._compute), self._derive, self._verify)
         if not step.stage.is_published:  # else the former result is in use until this one is published
-            try:
+            with contextlib.suppress(ResourceError):  # the job must not fail, since Snakemake would delete its result
                 retire_others(step.stage, self._folder, store)
-            except ResourceError as error:
-                logger.warning("the former result stays: %s", error)
 
     def _is_finished(self) -> bool:
         found = load_key(self._folder / KEY_FILE)
@@ -164,25 +166,47 @@ class Command:
     def _derive(self) -> Key:
         """The key of the step as its files are now; raises :class:`InputError` unless it is the wanted one."""
         step, wanted, state = self._step, self._flags.key, self._flags.source_state
-        if state:
-            ExpectedFiles(source_files(step.entry), state[0], Path(CACHE), *state[1:]).check()
-        inputs = {
-            name: [finished_key(path if path.is_dir() else path.parent) for path in paths]
-            for name, paths in self._inputs.items()
-        }
+        inputs = self._input_keys
+        if state and self._reads_source:
+            content, snapshot, has_end = state
+            paths, skipped = source_files(step.entry), unread_names(step.entry)
+            ExpectedFiles(paths, content, Path(CACHE), snapshot, has_end, skipped).check()
         step.video.shot = shot_of(inputs)
         # The plan has chosen among the variants of a key, so take the one that it has named.
         keys = Keys(lacks_weights=lambda _, key: key.digest != wanted, is_made=lambda _, key: key.digest == wanted)
         key = keys.derive(step, inputs)
+        files = [*step.files(), *filter(None, (weight_file(name) for name, _ in weights_of(step)))]
         if key.digest == wanted:
+            source = source_files(step.entry) if state and self._reads_source else []
+            self._stamps = {path: stamp_of(path) for path in (*source, *files)}
             return key
         if self._flags.why == RESTORING:
             raise InputError(
                 f"the stored result of {step.stage.name} is damaged or gone", cure="run again to compute it"
             )
-        files = [*step.files(), *filter(None, (weight_file(name) for name, _ in weights_of(step)))]
         what = f"{some(list(map(shown, files)), 4)} has" if files else "the inputs, the options or everypoint have"
         raise InputError(f"{what} changed since the run started", cure="run again")
+
+    def _verify(self) -> None:
+        """Raise :class:`InputError` if a file has changed while the job ran. One that is only gone has been read."""
+        now = {path: stamp_of(path) for path in self._stamps}
+        gone = {path for path, stamp in now.items() if self._stamps[path] and not stamp}
+        if not gone or any(now[path] != self._stamps[path] for path in now.keys() - gone):
+            self._derive()
+
+    @functools.cached_property
+    def _input_keys(self) -> dict[str, list[Key]]:
+        """The keys of the inputs. They are read once, since the user may delete an input that the job has read."""
+        return {
+            name: [finished_key(path if path.is_dir() else path.parent) for path in paths]
+            for name, paths in self._inputs.items()
+        }
+
+    @functools.cached_property
+    def _reads_source(self) -> bool:
+        """Whether the job may open the user's video, and not only its stored frames."""
+        frames = self._inputs.get("frames")
+        return not frames or self._stage.reads_source(self._step, frames[0].parent)
 
     def _compute(self) -> None:
         stage, flags, values = self._stage, self._flags, dict(self._step.arguments)
@@ -195,8 +219,10 @@ class Command:
 
     def _earlier(self) -> Path | None:
         """The folder of the result that this one replaces, if only its options or the user's files were others."""
-        folder, wanted = documented_path(self._folder), self._derive().parts
-        if (found := load_key(folder / KEY_FILE)) is None or not found.files:
-            return None
-        shared = (found.parts.keys() | wanted.keys()) - {"options", "files"}
-        return folder if all(found.parts.get(part) == wanted.get(part) for part in shared) else None
+        wanted = self._derive().parts
+        for folder in (documented_path(self._folder), *with_other_keys(self._folder)):
+            if (found := load_key(folder / KEY_FILE)) and found.files:
+                shared = (found.parts.keys() | wanted.keys()) - {"options", "files"}
+                if all(found.parts.get(part) == wanted.get(part) for part in shared):
+                    return folder
+        return None

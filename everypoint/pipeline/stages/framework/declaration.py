@@ -20,8 +20,9 @@ from everypoint.base.host.threads import thread_limit
 from everypoint.config.base import Options, type_arguments
 from everypoint.config.cost import NOTES, Cost
 from everypoint.data.video.sources.discover import Entry
+from everypoint.data.video.sources.source_files import source_files
 from everypoint.pipeline.jobs import costs
-from everypoint.pipeline.stages.framework.video import Video, files_beside, source_files
+from everypoint.pipeline.stages.framework.video import Video, files_beside
 
 UserFile = Annotated[Path, "user"]
 """The type of an argument that names a user's file or folder. A plain ``Path`` names the result of another stage."""
@@ -189,6 +190,7 @@ class Stage:
         ignored: the paths of options that have no effect on a step, such as ``queries.grid``.
         unkeyed: further arguments, or kinds of files beside the video, that never change the result.
         excerpt: the values that it takes from further files, whose other content does not count.
+        reads_source: whether a step may open the user's video although it has its frames, which lie in this folder.
         methods: the options that name the code which it runs, and which may be that of plug-ins.
         weights: the options that name the weights which it loads.
         loads_bundled_weights: whether it runs our trackers, whose weights ``EVERYPOINT_TRAINED`` can replace.
@@ -223,6 +225,7 @@ class Stage:
     ignored: Callable[[Step], Sequence[str]] = lambda _: ()
     unkeyed: tuple[str, ...] = ()
     excerpt: Callable[[Step], Any] | None = None
+    reads_source: Callable[[Step, Path], bool] = lambda *_: True
     methods: Callable[[Step], Iterable[Options]] = field(default=_own_options)
     weights: Callable[[Step], Iterable[Options]] = lambda _: ()
     loads_bundled_weights: bool = False

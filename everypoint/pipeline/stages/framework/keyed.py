@@ -60,19 +60,24 @@ class KeyedResult:
         has_outputs = all((self.folder / name).exists() for name in self.stage.outputs)
         return has_outputs and found is not None and found.stands_for(self.key)
 
-    def make(self, compute: Callable[[], None], derive: Callable[[], Key] | None = None) -> None:
+    def make(
+        self,
+        compute: Callable[[], None],
+        derive: Callable[[], Key] | None = None,
+        verify: Callable[[], None] = lambda: None,
+    ) -> None:
         """Restore the result, or else call ``compute`` and record it. Of two jobs with one key, the second waits.
 
-        ``derive`` is called before and after that. It returns the key with its parts, or raises an error if the files
-        that ``compute`` reads no longer give this key.
+        ``derive`` is called before that, and returns the key with its parts. ``verify`` is called afterwards. Both
+        raise an error if the files that ``compute`` reads no longer give this key.
         """
         if self.store is None:
-            self._compute(compute, derive)
+            self._compute(compute, derive, verify)
             return
         with self.store.locked(self.stage.folder, self.key.digest):
             if not self.is_forced and self._copy_from(self.store):
                 return
-            made = self._compute(compute, derive)
+            made = self._compute(compute, derive, verify)
             try:
                 if self.is_forced:
                     self.store.set_aside(self.stage.folder, made.digest)
@@ -81,14 +86,15 @@ class KeyedResult:
             except ResourceError as error:  # the job must not fail, since Snakemake would delete its result
                 logger.warning("the next run will copy this result into the store: %s", error)
 
-    def _compute(self, compute: Callable[[], None], derive: Callable[[], Key] | None) -> Key:
+    def _compute(
+        self, compute: Callable[[], None], derive: Callable[[], Key] | None, verify: Callable[[], None]
+    ) -> Key:
         key = derive()._replace(digest=self.key.digest, owner=self.key.owner) if derive else self.key
         self._begin()
         started = time.monotonic()
         compute()
         key = key._replace(seconds=time.monotonic() - started)
-        if derive:
-            derive()
+        verify()
         (made := self._with_files(key)).save(self.folder / KEY_FILE)
         return made
 

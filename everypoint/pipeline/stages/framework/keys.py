@@ -25,11 +25,11 @@ from everypoint.config.trackers import Preset
 from everypoint.config.tracking.semantic import DEFAULT_WEIGHTS, SemanticOptions
 from everypoint.data.assets.fetch import is_at_hand, locate
 from everypoint.data.assets.registry import registry
+from everypoint.data.video.sources.source_files import source_files
 from everypoint.errors import AssetError
 from everypoint.pipeline.stages import frames as frames_stage
 from everypoint.pipeline.stages.framework.declaration import CIRCUMSTANCES, Role, Stage, Step, stage_named
 from everypoint.pipeline.stages.framework.misread import was_misread
-from everypoint.pipeline.stages.framework.video import source_files
 from everypoint.trackers.bundled import VARIABLE as TRAINED
 
 PATHS = ("depth.folder", "geometry.depth.folder", "sparse.tracks.file", "optimize.array_folder")  # only content counts

@@ -3,18 +3,25 @@
 from __future__ import annotations
 
 import contextlib
+import logging
 import os
 import shutil
+from collections.abc import Iterable
 from pathlib import Path
 
 from everypoint.base.artifacts import atomic, locks
-from everypoint.base.artifacts.runs.key import EARLIER, KEY_FILE, Key, files_in, load_key
-from everypoint.base.artifacts.runs.result import documented_path, with_other_keys
+from everypoint.base.artifacts.runs.edits import WRITTEN, foreign_files, move_aside, written_by
+from everypoint.base.artifacts.runs.key import EARLIER, KEY_FILE, UNFINISHED, Key, files_in, load_key
+from everypoint.base.artifacts.runs.result import KEYED, documented_path, with_other_keys
 from everypoint.base.artifacts.runs.store import Store, is_intact
 from everypoint.data.assets.hub import link_or_copy
-from everypoint.errors import InputError
+from everypoint.errors import InputError, ResourceError
 from everypoint.pipeline.stages.framework.declaration import Stage, stage_named
-from everypoint.pipeline.stages.framework.keyed import add_to
+from everypoint.pipeline.stages.framework.keyed import CHECKED_WHEN_READ, add_to
+
+TIMESTAMP = ".snakemake_timestamp"  # if a folder has this file, Snakemake takes its time for that of the folder
+
+logger = logging.getLogger(__name__)
 
 
 def finished_key(folder: Path) -> Key:
@@ -43,19 +50,52 @@ def _replace(stage: Stage, key: Key, folder: Path, target: Path, store: Store) -
     names = [name for name in key.files if (folder / name).exists() and not _is_same(folder / name, target / name)]
     if former == key and not names:
         return
-    if former != key:
-        keep(stage, target, store)
-        Key(key.digest).save(target / KEY_FILE)  # unfinished, for a process that is killed now
-        subfolders = {name.partition("/")[0] for name in key.files if "/" in name}
-        for name in {*(former.files if former else ()), *files_in(target, [*stage.stored, *subfolders])}:
-            if name not in key.files:
-                (path := target / name).unlink(missing_ok=True)
-                with contextlib.suppress(OSError):  # it stops at the target, which has the key's file
-                    os.removedirs(path.parent)
+    if former == key:
+        move_aside(foreign_files(target, names, key), _video_folder(stage, target))
+    else:
+        _clear(stage, target, store, key)
     for name in names:
         with atomic.atomic_path(target / name) as temporary:
             link_or_copy(folder / name, temporary)
+    (target / TIMESTAMP).unlink(missing_ok=True)
     key.save(target / KEY_FILE)
+
+
+def withdraw(stage: Stage, target: Path, store: Store) -> None:
+    """Remove a result from its documented folder. Edited files are moved aside, and the user's other files stay."""
+    _clear(stage, target, store)
+    for name in (TIMESTAMP, KEY_FILE):
+        (target / name).unlink(missing_ok=True)
+    with contextlib.suppress(OSError):  # it has keyed folders, or files of the user
+        target.rmdir()
+
+
+def _clear(stage: Stage, target: Path, store: Store, new: Key | None = None) -> None:
+    """Make room in a documented folder for a ``new`` result, or empty it. No content is lost that only it has."""
+    former, coming = load_key(target / KEY_FILE), new.files if new else {}
+    listed = {*(former.files if former else ()), *written_by(former).values(), *coming, *stage.outputs}
+    subfolders = {name.partition("/")[0] for name in listed if "/" in name}
+    stored = files_in(target, stage.stored)
+    names = {*listed, *stored, *files_in(target, subfolders)}
+    try:
+        keep(stage, target, store)
+    except ResourceError:  # the store is read-only or full, so only a keyed folder can have another link
+        only_here = [target / name for name in stored if (target / name).stat().st_nlink == 1]
+        move_aside(only_here, _video_folder(stage, target))
+    safe = {CHECKED_WHEN_READ, *(stored if former is None and stage.result in stored else ())}
+    move_aside(foreign_files(target, names - safe, former, new), _video_folder(stage, target))
+    # Unfinished, for a process that is killed now. The next one must still know which files are ours.
+    Key((new or former or Key(UNFINISHED)).digest, options={WRITTEN: written_by(former, new)}).save(target / KEY_FILE)
+    for name in names - coming.keys():
+        (path := target / name).unlink(missing_ok=True)
+        with contextlib.suppress(OSError):  # it stops at the target, which has the key's file
+            os.removedirs(path.parent)
+
+
+def _video_folder(stage: Stage, folder: Path) -> Path:
+    """The folder of the video that a keyed or documented folder belongs to."""
+    above = [folder, *folder.parents][stage.per != "video" :]
+    return next((path.parent for path in above if path.name == stage.folder), folder.parent)
 
 
 def _is_same(one: Path, other: Path) -> bool:
@@ -66,14 +106,32 @@ def retire_others(stage: Stage, folder: Path, store: Store) -> None:
     """Delete the finished results that have the name of this one, but other keys. Checkpoints stay until ``clean``."""
     for other in with_other_keys(folder):
         results = [other] if stage.outputs else [other / folder.name] if stage.is_published else other.glob("[!.]*/")
-        finished = [path for path in results if (key := load_key(path / KEY_FILE)) and key.files]
-        for path in finished:
+        _retire(stage, other, results, store)
+
+
+def retire_all(stage: Stage, target: Path, store: Store) -> None:
+    """Delete the finished results with any key that have this documented folder."""
+    for keyed in (target if stage.outputs else target.parent).glob(".*/"):
+        if KEYED.fullmatch(keyed.name):
+            _retire(stage, keyed, [keyed if stage.outputs else keyed / target.name], store)
+
+
+def _retire(stage: Stage, keyed: Path, results: Iterable[Path], store: Store) -> None:
+    """Delete these results in a keyed folder. One stays if its stage is stored, but the store cannot take it."""
+    finished = {path: key for path in results if (key := load_key(path / KEY_FILE)) and key.files}
+    for path, key in finished.items():
+        try:
             keep(stage, path, store)
-            (path / KEY_FILE).unlink(missing_ok=True)  # first, so that no run takes the rest for a result
-            shutil.rmtree(path, ignore_errors=True)
-        if finished:
-            with contextlib.suppress(OSError):  # it is gone, or has unfinished work
-                other.rmdir()
+        except ResourceError as error:
+            logger.info("the former result stays in %s: %s", path, error)
+            continue
+        if not stage.is_published:  # else it shares its files with a documented folder, which was checked
+            move_aside(foreign_files(path, key.files, key), _video_folder(stage, path))
+        (path / KEY_FILE).unlink(missing_ok=True)  # first, so that no run takes the rest for a result
+        shutil.rmtree(path, ignore_errors=True)
+    if finished:
+        with contextlib.suppress(OSError):  # it is gone, or has unfinished work
+            keyed.rmdir()
 
 
 def keep(stage: Stage, folder: Path, store: Store) -> None:

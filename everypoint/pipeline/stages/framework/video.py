@@ -17,6 +17,7 @@ from everypoint.data.video.datasets.registry import reader_of
 from everypoint.data.video.sources import badja
 from everypoint.data.video.sources.content import content_of
 from everypoint.data.video.sources.discover import Entry
+from everypoint.data.video.sources.source_files import whole_content
 from everypoint.data.video.sources.tapvid import frames_content
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.opening import of_job
@@ -115,7 +116,7 @@ class Video:
         from everypoint.data.video.sources.identity import part_content  # which loads the decoders
 
         entry = cast(Entry, self.entry)
-        return self.planned_content or part_content(entry, self.config.frames) or self.content(*source_files(entry))
+        return self.planned_content or part_content(entry, self.config.frames) or whole_content(entry, self._cache)
 
     def pixel_content(self) -> str:
         """A digest of the frames alone, if its source also contains labels; else empty."""
@@ -139,11 +140,6 @@ class Video:
     def count_parts(self, step: Any) -> int:
         """How many jobs share a step of flows or features."""
         return 1
-
-
-def source_files(entry: Entry) -> list[Path]:
-    """The files or the folder with the frames. The entry of a series of images names its first one."""
-    return [entry.path.parent if entry.kind == "images" and entry.path.is_file() else entry.path, *entry.further]
 
 
 def files_beside(entry: Entry) -> dict[str, Path]:

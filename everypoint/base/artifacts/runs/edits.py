@@ -1,0 +1,62 @@
+"""Protects the files among the results whose content no run has written.
+
+A run cannot tell an edit from damage. So it moves such a file into the folder ``edited``, which nothing deletes.
+"""
+
+import itertools
+import logging
+import os
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.folder import sha256_of
+from everypoint.base.artifacts.runs.key import Key
+from everypoint.base.host import system
+from everypoint.errors import shown
+
+FOLDER = "edited"
+WRITTEN = "written"  # in the options of a key file: further files that runs have written, as names by their hashes
+
+logger = logging.getLogger(__name__)
+
+
+def written_by(*keys: Key | None) -> dict[str, str]:
+    """The names of the files that these key files record, by their hashes."""
+    written: dict[str, str] = {}
+    for key in filter(None, keys):
+        further = key.options.get(WRITTEN)
+        written |= further if isinstance(further, Mapping) else {}
+        written |= {digest: name for name, digest in key.files.items() if digest}
+    return written
+
+
+def foreign_files(folder: Path, names: Iterable[str], *keys: Key | None) -> list[Path]:
+    """Those of these files that exist, with a content that none of the key files records.
+
+    A file that a key lists without a hash counts as written by a run.
+    """
+    unverified = {name for key in filter(None, keys) for name, digest in key.files.items() if not digest}
+    paths, written = (folder / name for name in sorted(set(names) - unverified)), written_by(*keys)
+    return [path for path in paths if path.is_file() and _hash_of(path) not in written]
+
+
+def _hash_of(path: Path) -> str:
+    try:
+        return sha256_of(path)
+    except PermissionError:
+        return ""
+
+
+def move_aside(paths: Iterable[Path], root: Path) -> None:
+    """Move files to the same relative paths in the folder ``edited`` of ``root``, and log where each is now."""
+    for path in paths:
+        first = root / FOLDER / (path.relative_to(root) if path.is_relative_to(root) else path.name)
+        numbered = (first.with_stem(f"{first.stem}.{number}") for number in itertools.count(2))
+        target = next(place for place in itertools.chain([first], numbered) if not os.path.lexists(place))
+        try:
+            target.parent.mkdir(parents=True, exist_ok=True)
+            system.patiently(os.rename, path, target)
+        except OSError as error:
+            raise atomic.disk_error(target, error) from error
+        logger.warning("%s is edited, damaged or of unknown origin, so it was moved to %s.", shown(path), shown(target))
