@@ -15,7 +15,6 @@ from everypoint.pipeline.plan.resources.placement import Placement
 from everypoint.pipeline.plan.rule_names import with_signature
 from everypoint.pipeline.plan.rules import documented_pattern
 
-
 constrain_wildcards(
     workflow,
     video=r"[A-Za-z0-9._][A-Za-z0-9._-]*",

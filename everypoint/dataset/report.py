@@ -38,8 +38,11 @@ from everypoint.config.sections import OverlayOptions
 from everypoint.data.video.decoding.decode import read_frames
 from everypoint.data.video.writing.encode import write_mp4
 from everypoint.dataset import sources
+from everypoint.dataset.assignment import Assignment
 from everypoint.dataset.clip_tables import Row, read_tables, unify_tables
+from everypoint.dataset.completeness import with_present_sources
 from everypoint.dataset.layout import DONE, FAILED, UNFINISHED, Layout, report_state
+from everypoint.dataset.public_paths import without_folders
 from everypoint.dataset.summary import by_cause, further_shots
 from everypoint.dataset.track_files import read_tracks, unify_tracks
 from everypoint.errors import EverypointError
@@ -136,6 +139,7 @@ def _histogram(done: pa.Table, column: str, slot: int) -> Markup:
 
 def _overlays(layout: Layout, done: pa.Table, options: Mapping[str, Any]) -> dict[str, list[dict[str, Any]]]:
     """The drawn clips by their heading. The sample is drawn by a hash of the names, so it seldom changes."""
+    done = with_present_sources(done, Assignment.load(layout.results).clips, layout.results)
     names, confidence = done["name"].to_pylist(), done["confidence"].fill_null(0).to_pylist()
     count, numbers = options["overlays"], range(len(names))
     lowest = heapq.nsmallest(count, numbers, key=confidence.__getitem__)
@@ -161,7 +165,7 @@ def _overlay(layout: Layout, row: Row, drawing: OverlayOptions) -> Row:
             write_mp4(path := Path(folder, "clip.mp4"), overlay_frames(frames, tracks, drawing), fps, crf=OVERLAY_CRF)
             return row | {"video": base64.b64encode(path.read_bytes()).decode(), "error": ""}
     except EverypointError as error:
-        return row | {"video": "", "error": str(error)}
+        return row | {"video": "", "error": without_folders(str(error), row["source"])}
 
 
 def _write_failures(path: Path, failures: list[Row]) -> None:
