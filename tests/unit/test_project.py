@@ -119,7 +119,7 @@ def test_every_import_is_a_declared_dependency():
         }:
             package = normal(MODULES.get(module, module))
             hosted = {Requirement(line).name for line in EXTRAS["napari"] if "napari_plugin" in path.parts}
-            hosted |= {Requirement(line).name for line in EXTRAS["slurm"] if path.name == "partitions.py"}
+            hosted |= {Requirement(line).name for line in EXTRAS["slurm"] if path.name == "partition_file.py"}
             assert package in declared | hosted, f"{path.relative_to(ROOT)} imports {module}"
     assert required == extra
 

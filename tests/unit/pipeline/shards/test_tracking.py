@@ -31,8 +31,8 @@ def test_a_refilling_grid_on_objects(tmp_path, monkeypatch):
     assert [path.name for path in (tmp_path / "scratch").iterdir()] == ["tracks.npz"]
 
     monkeypatch.setattr(report, "OVERLAY_FRAMES", 2)
-    (tmp_path / "gone").mkdir()
-    source.rename(tmp_path / "gone" / "clip.mp4")  # where the rows of write_shard look for it
+    (tmp_path / "results" / "gone").mkdir(parents=True)
+    source.rename(tmp_path / "results" / "gone" / "clip.mp4")  # where the rows of write_shard look for it
     write_shard(tmp_path / "results", 0, {"clip": expected})
     report.write_report(tmp_path / "results", {"title": "T", "totals": {"draft": 1}, "overlays": 1, "overlay": {}})
     assert "data:video/mp4" in (tmp_path / "results" / "report.html").read_text()
