@@ -10,11 +10,11 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import NamedTuple
 
-import cv2
 import numpy as np
 
 from everypoint.applications.reconstruction.result import Geometry, Shot
 from everypoint.base.artifacts.stored_tracks import Tracks
+from everypoint.base.numerics import bilinear
 from everypoint.base.track_arrays import rows_of
 from everypoint.data.video.views import window
 from everypoint.geometry import length, raster_to_index, scale_raster, tracks_to_original
@@ -192,7 +192,7 @@ class ShotPoints:
         frame = np.asarray(self._frames[t])
         centres = raster_to_index(scale_raster(np.nan_to_num(xy), self._geometry.frame_size, frame.shape[:2]))
         places = (centres[:, None] + PATCHES.reshape(-1, 2) @ axes).astype(np.float32)
-        colours = cv2.remap(frame, places[..., 0], places[..., 1], cv2.INTER_LINEAR, None, cv2.BORDER_REPLICATE)
+        colours = bilinear.read(frame, places[..., 0], places[..., 1])
         return colours.reshape(len(xy), *PATCHES.shape[:2], 3).astype(np.float32)
 
     def _is_at_rest(self, predicted: np.ndarray, advantage: np.ndarray) -> np.ndarray:

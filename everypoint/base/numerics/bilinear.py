@@ -10,11 +10,19 @@ import numpy as np
 if TYPE_CHECKING:
     from torch import Tensor
 
+MAX_REMAP_SIDE = 32766  # OpenCV's limit on the rows and on the columns of one call
+
 
 def read(image: np.ndarray, x: np.ndarray, y: np.ndarray | None = None) -> np.ndarray:
     """An image at points x and y, float32 [a, b], or x [a, b, 2]. Fast, but positions may be rounded to 1/32 px."""
     import cv2
 
+    for axis in (0, 1):
+        if x.shape[axis] > MAX_REMAP_SIDE:
+            cuts = range(MAX_REMAP_SIDE, x.shape[axis], MAX_REMAP_SIDE)
+            xs = np.split(x, cuts, axis)
+            ys = [None] * len(xs) if y is None else np.split(y, cuts, axis)
+            return np.concatenate([read(image, *part) for part in zip(xs, ys, strict=True)], axis)
     return cv2.remap(image, x, y, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)  # type: ignore[arg-type]
 
 
