@@ -21,6 +21,7 @@ from everypoint.data.video.paths import TIFF_SUFFIXES, bytes_of, depth_twins, sh
 from everypoint.data.video.sizes import MAX_FRAMES, chosen_frames
 from everypoint.data.video.sources.archives.reading import open_pictures
 from everypoint.data.video.sources.discover import Entry
+from everypoint.data.video.sources.one_camera import is_one_camera
 from everypoint.data.video.sources.series import suspected_series
 from everypoint.data.video.sources.tapvid import load_item
 from everypoint.data.video.timing.name_clocks import clock_in
@@ -120,7 +121,8 @@ class _Images(_Decoded):
             self.notes.append(f"grey images beside its frames are taken for depth, not tracked: {shown(some(depth))}")
         stems = [file.stem for file in files]
         count = suspected_series(stems) if entry.clock == "auto" and not photos.timed_by else 0
-        if count and not ((clock := clock_in(stems, "names")) and clock.resolution <= 1):  # such as 17-04-50
+        has_seconds = count and (clock := clock_in(stems, "names")) and clock.resolution <= 1  # such as 17-04-50
+        if count and not has_seconds and not is_one_camera(files):
             why = f"their names may form {count} series, such as cameras or channels"
             cure = "put each series into a folder of its own; if they are one video, set frames.clock to none"
             raise InputError(f"the images of {entry.name} are ambiguous", why, cure)

@@ -29,6 +29,7 @@ from everypoint.data.video.sources.archives.reading import is_container, unsuppo
 from everypoint.data.video.sources.beside import NO_VIDEO, Beside, has_layers, is_meant
 from everypoint.data.video.sources.image_kinds import DEPTH_WORD, kind_of, may_be_depth
 from everypoint.data.video.sources.names import Source
+from everypoint.data.video.sources.one_camera import is_one_camera
 from everypoint.data.video.sources.series import labels_of, series_of
 from everypoint.errors import some
 
@@ -196,7 +197,7 @@ def videos_of_images(whole: Source, names: Collection[str], *, with_depth: bool 
     """
     files = image_files(whole.path) if series_of([os.path.splitext(name)[0] for name in names]) else []
     series = series_of([file.stem for file in files])
-    if not series:
+    if not series or is_one_camera(files):
         return Found([whole])
     beside, found = Beside(whole.path, os.listdir(whole.path)), Found()
     labels = dict(zip(series, labels_of(list(series)), strict=True))
