@@ -106,3 +106,10 @@ def test_no_option_of_a_guide_is_marked_as_advanced():
     found = list(options_in_guides())
     assert len(found) > 20
     assert sorted({path for tracker, path in found if not is_common(tracker, path)}) == [], "add them to IN_GUIDES"
+
+
+def test_examples_with_workers_have_a_main_guard():
+    """Python 3.14 forks no workers by default, so each of them imports the script."""
+    pages = [ROOT / "README.md", *(ROOT / "docs").glob("*.md")]
+    examples = [code for page in pages for code in re.findall(r"```python\n(.*?)```", page.read_text(), re.DOTALL)]
+    assert all("__main__" in code for code in examples if re.search(r"num_workers|Pool(Executor)?\(", code))
