@@ -66,7 +66,7 @@ def read_layers(folder: Path) -> list[Layer]:
 
 def rgba_of(data: bytes, name: str) -> np.ndarray:
     """An image file as uint8 [h, w, 4]; raises :class:`InputError` if it is none."""
-    pixels = decode_raw(data, shown(name))
+    pixels = decode_raw(data, shown(name), is_drawing=True)
     if pixels.ndim == 2:
         pixels = cv2.cvtColor(pixels, cv2.COLOR_GRAY2RGBA)
     elif pixels.shape[2] == 3:

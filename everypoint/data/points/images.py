@@ -34,6 +34,13 @@ def shows(image: np.ndarray, frame: np.ndarray) -> bool:
     return bool(np.abs(first - second).mean() < OVERALL and cv2.blur(details, (5, 5)).max() < DETAIL)
 
 
+def _overlap(image: np.ndarray, frame: np.ndarray, left: int, top: int) -> tuple[np.ndarray, np.ndarray]:
+    """The common part of a frame and an image with this corner in it. The image may extend beyond the frame."""
+    image, frame = image[max(-top, 0) :, max(-left, 0) :], frame[max(top, 0) :, max(left, 0) :]
+    height, width = np.minimum(image.shape[:2], frame.shape[:2])
+    return image[:height, :width], frame[:height, :width]
+
+
 def check_images(source: Source, images: Mapping[int, LabelledImage]) -> None:
     """Raise :class:`InputError` if an image does not show the frame of a video file that it is taken for."""
     if source.entry is None or is_stills(source.entry):
@@ -45,7 +52,6 @@ def check_images(source: Source, images: Mapping[int, LabelledImage]) -> None:
         with contextlib.closing(Reader(source.entry, options, megabytes=0)) as frames:
             for t in (t for t in numbers if t - start < len(frames)):  # labels beyond the end get their own error
                 name, read, left, top = images[t]
-                height, width = (image := read()).shape[:2]
-                if not shows(image, frames[t - start][top : top + height, left : left + width]):
+                if not shows(*_overlap(read(), frames[t - start], left, top)):
                     why = f"the labelled image {shown(name)} does not show frame {t}"
                     raise InputError(f"{source.name} does not fit {source.meta.name}", why, CURE)

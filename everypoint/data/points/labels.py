@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import logging
 import math
@@ -21,6 +22,8 @@ from everypoint.data.points.numbers import MISSING, Numbers
 from everypoint.data.points.query_rows import Rows, check_scale, frame_of, label_of
 from everypoint.data.points.table import Sheet, Table
 from everypoint.data.points.visibility import Status, Visibility
+from everypoint.data.video.decoding.ffmpeg import header_of
+from everypoint.data.video.decoding.pixels import NO_MARGINS, Margins
 from everypoint.data.video.decoding.ranges import size_of
 from everypoint.data.video.decoding.stills import is_stills, open_stills
 from everypoint.data.video.paths import shown
@@ -78,6 +81,14 @@ class Source:
         if expected <= used + self.meta.stride:  # there is no further frame that could be in use
             return max(used, expected - 1)
         return max(used, round(expected * 1.05) + 1)
+
+    @functools.cached_property
+    def crop(self) -> Margins:
+        """The crop that the video's container states. We apply it, but programs that decode with OpenCV ignore it."""
+        if self.entry and not is_stills(self.entry):
+            with contextlib.suppress(InputError):  # whoever reads its frames explains that
+                return header_of(self.entry.path, self.entry.key).crop
+        return NO_MARGINS
 
     @property
     def video(self) -> Path:

@@ -164,7 +164,9 @@ def _read_file(path: Path) -> Stored:
     data, name = bytes_of(path), shown(path.name)
     if tiff.is_stack(path):
         log.warning("only the first page of %s is used; save the masks of several frames in a folder", name)
-    pixels = tiff.first_page(data, name, as_labels=True) if tiff.is_tiff(data) else decode_raw(data, name)
+    pixels = (
+        tiff.first_page(data, name, as_labels=True, is_drawing=True) if tiff.is_tiff(data) else decode_raw(data, name)
+    )
     if pixels.dtype == bool:
         pixels = pixels * np.uint8(255)
     image = Stored(name, pixels, lossy=data[:2] == b"\xff\xd8" or (data[8:12] == b"WEBP" and b"VP8L" not in data))

@@ -17,6 +17,7 @@ from everypoint.base.artifacts.pickles import integers_under
 from everypoint.config.reading.yaml_file import read_yaml
 from everypoint.data.points.images import LabelledImage, check_images
 from everypoint.data.points.labels import Cells, Collected, Labels, Source
+from everypoint.data.points.numbers import MISSING
 from everypoint.data.points.projects import LABELLED, is_folder_of, project_folder, table_of, tables_in
 from everypoint.data.points.query_rows import text_in
 from everypoint.data.points.table import NAMES, TITLE_LINES, Table, plain
@@ -53,7 +54,7 @@ def read(source: Source) -> Labels | None:
     points = [(found.point(*name), of) for name, of in columns.items()]
     folder, frame_of = _folder(source, table, first), _frame_numbers(source)
     name, scorer, config = source.path.name.lower(), table.header[first].lower(), _config(source.path, source.video)
-    predicted = not folder or name.startswith("machinelabels") or scorer.startswith(NETWORKS)
+    predicted = not folder or name.startswith("machinelabels") or scorer.startswith(NETWORKS) or _is_rated(table)
     # Refined labels keep their old likelihood.
     status = Status.PREDICTED if predicted and "collecteddata" not in name else Status.VISIBLE
     crops = [] if scorer == "everypoint" else _crops(config, lambda name: name == folder)
@@ -71,7 +72,7 @@ def read(source: Source) -> Labels | None:
             file = source.path.parent / image
             if has_image := source.path.parent.name == folder and file.is_file():
                 images[t] = image, functools.partial(_decoded, file), *_origin_of_image(source, crops, file)
-            left, top = images[t][2:] if has_image else origin or assumed()
+            left, top = images[t][2:] if has_image else _in_frame(source, origin or assumed(), scorer)
             for point, of in points:
                 value = {name: cells.number(row[k], line) for name, k in of.items()}
                 if (flag := VISIBLE.get(np.nan_to_num(value.get("visible", 2), nan=2))) is None:
@@ -119,6 +120,17 @@ def _columns(rows: Iterator[tuple[int, list[str]]]) -> Columns:
     return {name: of for name, of in columns.items() if {"x", "y"} <= of.keys()}
 
 
+def _is_rated(table: Table) -> bool:
+    """Whether every position has a likelihood, as in the output of a network. A person's labels have none."""
+    columns = _columns(rows := table.rows()).values()
+    return all(
+        "likelihood" in of and row[of["likelihood"]].strip().lower() not in MISSING
+        for _, row in rows
+        for of in columns
+        if row[of["x"]].strip().lower() not in MISSING
+    )
+
+
 def _image(index: list[str]) -> tuple[str, str]:
     """The folder and the name of a row's image. Older versions write its path into one cell; results have a number."""
     *_, folder, image = ["", *re.split(r"[/\\]", "/".join(cell.strip() for cell in index))]
@@ -157,6 +169,11 @@ def _origin_of_results(table: Path, video: Path) -> tuple[int, int] | None:
     return next(((crop[0], crop[2]) for crop in crops if len(crop) == 4), None)
 
 
+def _in_frame(source: Source, corner: tuple[int, int], scorer: str = "") -> tuple[int, int]:
+    """Convert a position in DeepLabCut's frames, which lack the container's crop, to ours. Our exports have it."""
+    return corner if scorer == "everypoint" else (corner[0] - source.crop.left, corner[1] - source.crop.top)
+
+
 def _decoded(file: Path) -> np.ndarray:
     return decode_image(bytes_of(file), shown(file.name))
 
@@ -164,10 +181,12 @@ def _decoded(file: Path) -> np.ndarray:
 def _origin_of_image(source: Source, crops: list[list[int]], file: Path) -> tuple[int, int]:
     """The corner of a labelled image in its frame. Only its size shows which crop it has."""
     size = image_size(bytes_of(file)) or _decoded(file).shape[:2]
-    height, width = source.meta.original_size
+    if size == source.meta.original_size:
+        return 0, 0
+    height, width = source.crop.around(source.meta.original_size)
     for left, right, top, bottom in ([0, width, 0, height], *crops):
         if size == (min(bottom, height) - top, min(right, width) - left):
-            return left, top
+            return _in_frame(source, (left, top))
     why = f"the labelled images have {size[1]}x{size[0]} pixels, so they were cropped or are of another video"
     raise InputError(f"{source.name} does not fit {source.meta.name}", why, "enter their crop in config.yaml")
 

@@ -46,16 +46,32 @@ def read_slp(source: Source) -> Labels | None:
         return None
     with _opened(source.path) as project:
         frames = _frames_in(project, source)
-        check_images(source, _embedded_images(frames, source.path))
-        return _labels(source, project, frames)
+        corner = _corner(source, project, frames[0][1].video if frames else None)
+        check_images(source, _embedded_images(frames, source.path, corner))
+        return _labels(source, project, frames, corner)
 
 
-def _embedded_images(frames: Iterable[tuple[int, Any]], package: Path) -> dict[int, LabelledImage]:
+def _corner(source: Source, project: Any, video: Any = None) -> tuple[int, int]:
+    """The corner of SLEAP's frames in ours. They lack the container's crop, unless they have its size or are ours."""
+    is_ours = any(skeleton.name == "everypoint" for skeleton in project.skeletons)
+    if is_ours or (video is not None and _size_of(video) == source.meta.original_size):
+        return 0, 0
+    return -source.crop.left, -source.crop.top
+
+
+def _size_of(video: Any) -> tuple[int, ...]:
+    """The size (H, W) that a project states for a video; empty if it states none."""
+    return tuple((video.backend_metadata.get("shape") or ())[1:3])
+
+
+def _embedded_images(
+    frames: Iterable[tuple[int, Any]], package: Path, corner: tuple[int, int]
+) -> dict[int, LabelledImage]:
     """The images that a package has of the frames with a person's labels. No other file is opened."""
     own = [(t, of) for t, of in frames if of.user_instances and of.video.filename == str(package.absolute())]
     for video in {frame.video for _, frame in own}:
         video.open()
-    return {t: (f"number {t}", functools.partial(of.video.__getitem__, int(of.frame_idx)), 0, 0) for t, of in own}
+    return {t: (f"number {t}", functools.partial(of.video.__getitem__, int(of.frame_idx)), *corner) for t, of in own}
 
 
 def videos_named_in(path: Path) -> list[Path]:
@@ -126,8 +142,9 @@ class OwnVideo:
         source = self._source
         if sum(id(video) not in self._images for video in videos) > 1:
             raise InputError(f"{source.name} cannot be used", f"several of its videos are called {shown(self._path)}")
-        if (shape := videos[0].backend_metadata.get("shape")) and tuple(shape[1:3]) != source.meta.original_size:
-            why = f"its video has {shape[2]}x{shape[1]} pixels"
+        size, ours = _size_of(videos[0]), source.meta.original_size
+        if size and size not in (ours, source.crop.around(ours)):
+            why = f"its video has {size[1]}x{size[0]} pixels"
             raise InputError(f"{source.name} does not fit {source.meta.name}", why)
 
     def numbered(self, frames: Sequence[Any]) -> Iterator[tuple[int, Any]]:
@@ -203,7 +220,12 @@ def read_csv(source: Source) -> Labels | None:
     return _labels(source, project)
 
 
-def _labels(source: Source, project: Any, frames: Iterable[tuple[int, Any]] | None = None) -> Labels:
+def _labels(
+    source: Source,
+    project: Any,
+    frames: Iterable[tuple[int, Any]] | None = None,
+    corner: tuple[int, int] | None = None,
+) -> Labels:
     """The labels in some frames of a project, by default in all. Each of SLEAP's tracks is an individual."""
     frames = ((int(frame.frame_idx), frame) for frame in project.labeled_frames) if frames is None else frames
     instances = [
@@ -212,7 +234,7 @@ def _labels(source: Source, project: Any, frames: Iterable[tuple[int, Any]] | No
         for one in frame.instances
         if one.n_visible
     ]
-    found = Collected(source)
+    found, (left, top) = Collected(source), corner or _corner(source, project)
     for t, track, predicted, one in sorted(_identified(instances, source.name), key=lambda one: one.track):
         points = one.points
         scores = points["score"] if predicted and points["score"].any() else np.ones(len(points))
@@ -221,7 +243,7 @@ def _labels(source: Source, project: Any, frames: Iterable[tuple[int, Any]] | No
         ):
             if visible or (math.isfinite(x) and not predicted):
                 status = Status.PREDICTED if predicted else Status.VISIBLE if visible else Status.OCCLUDED
-                found.add(found.point(track, node), t, x, y, status, score)
+                found.add(found.point(track, node), t, x + left, y + top, status, score)
     return found.labels(bone for skeleton in project.skeletons for bone in skeleton.edge_names)
 
 

@@ -24,7 +24,7 @@ from everypoint.base.host.system import processors as processors
 from everypoint.data.video.decoding.colours import BT709, HDR, Colours, known_colours
 from everypoint.data.video.decoding.containers import CONTAINERS, container_of
 from everypoint.data.video.decoding.images import SAMPLES, levels_of
-from everypoint.data.video.decoding.pixels import MAX_PIXELS, check_pixels
+from everypoint.data.video.decoding.pixels import MAX_PIXELS, NO_MARGINS, Margins, check_pixels
 from everypoint.data.video.decoding.process import MEMORY_BYTES, Input, Log, WorkerCalls
 from everypoint.data.video.paths import UNREADABLE, shown
 from everypoint.data.video.sources.archives.webdataset import span_of
@@ -75,7 +75,7 @@ class Stream:
     start: float = 0.0  # its first time stamp in seconds, from which decoded frames count
     created: float | None = None  # the time of the file's creation by its header, in seconds since 1970
     capture_fps: float | None = None  # the rate of recording that an Android phone has noted
-    is_cropped: bool = False  # by its container
+    crop: Margins = NO_MARGINS  # what its container removes, as shown after rotation
 
     def request(self, calls: dict[str, Any], seconds: float = PROBE_SECONDS) -> WorkerCalls:
         """Call methods of :class:`.libav.Source` on this video."""
@@ -98,6 +98,11 @@ class Stream:
     def size(self) -> tuple[int, int]:
         """(H, W) as shown, after rotation."""
         return (self.width, self.height) if self.turned else (self.height, self.width)
+
+    @property
+    def is_cropped(self) -> bool:
+        """Whether its container states a crop."""
+        return any(self.crop)
 
     @property
     def deep_pixels(self) -> str:
@@ -181,7 +186,7 @@ def _stream(path: Path, container: str, span: range | None, header: dict[str, An
         colours=known_colours(primaries, transfer),
         cut_off=not span and _cut_off(path, container),
         turned=turned,
-        is_cropped=header["is_cropped"],
+        crop=Margins(*header["crop"]).turned(header["turn"]),
         rotated=header["turn"] != 0,
         pixels=pixels,
         number=header["number"],

@@ -24,14 +24,14 @@ def read_image(path: Path) -> np.ndarray:
     return decode_raw(bytes_of(path), shown(path.name))
 
 
-def decode_raw(data: bytes, name: str, *, any_type: bool = False) -> np.ndarray:
+def decode_raw(data: bytes, name: str, *, any_type: bool = False, is_drawing: bool = False) -> np.ndarray:
     """Decode an image to uint8 or uint16 [H, W, 1, 3 or 4] in RGB(A) order, upright and with straight alpha.
 
-    With ``any_type``, a TIFF of signed or 32-bit samples gives float32.
+    With ``any_type``, a TIFF of signed or 32-bit samples gives float32. ``is_drawing``: it is a mask or paint.
     Raises :class:`InputError` if the data are not a complete image of at most 65 million pixels.
     """
     if tiff.is_tiff(data):
-        if (page := tiff.first_page(data, name)).dtype == np.float32 and not any_type:
+        if (page := tiff.first_page(data, name, is_drawing=is_drawing)).dtype == np.float32 and not any_type:
             raise InputError(f"{name} cannot be used", "its pixels are signed or have 32 bits", "save it with 8 bits")
         return page
     if (size := image_size(data)) is None:

@@ -81,7 +81,7 @@ class Source:
             "number": video.index,
             "codec": codec.codec.canonical_name,
             "size": [codec.height - top - bottom, codec.width - left - right],
-            "is_cropped": any((top, bottom, left, right)),
+            "crop": [top, bottom, left, right],
             "pixels": codec.pix_fmt or "",
             "fps": float(video.average_rate or 0),
             "guessed_fps": float(video.guessed_rate or 0),

@@ -28,7 +28,8 @@ def format_notes(stream: Stream) -> list[str]:
 def size_notes(log: Log, stream: Stream) -> list[str]:
     """A sentence about frames whose size is not that of the first."""
     sizes = {(width, height) if stream.turned else (height, width) for height, width in log.sizes}
-    others = sorted(sizes - {stream.size})
+    rows, columns = stream.crop.around((0, 0))  # the decoder notes the sizes before the crop
+    others = sorted({(height - rows, width - columns) for height, width in sizes} - {stream.size})
     if not others:
         return []
     first = size_text(stream.size)

@@ -2,11 +2,35 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 import numpy as np
 
 from everypoint.errors import InputError
 
 MAX_PIXELS = 65_000_000  # per frame; 8K UHD has 33 million
+
+
+class Margins(NamedTuple):
+    """The pixels that a crop removes at each side of a frame."""
+
+    top: int = 0
+    bottom: int = 0
+    left: int = 0
+    right: int = 0
+
+    def turned(self, degrees: int) -> Margins:
+        """The margins after a clockwise rotation. An angle that is no multiple of 90 degrees changes nothing."""
+        top, bottom, left, right = self
+        sides = {90: (left, right, bottom, top), 180: (bottom, top, right, left), 270: (right, left, top, bottom)}
+        return Margins(*sides.get(degrees, self))
+
+    def around(self, size: tuple[int, int]) -> tuple[int, int]:
+        """The size (H, W) of a frame before the crop, from its size after it."""
+        return size[0] + self.top + self.bottom, size[1] + self.left + self.right
+
+
+NO_MARGINS = Margins()
 
 
 def check_pixels(name: str, height: int, width: int) -> None:

@@ -72,10 +72,10 @@ def is_tiff(data: bytes) -> bool:
     return data.startswith((b"II", b"MM"))
 
 
-def first_page(data: bytes, name: str, *, as_labels: bool = False) -> np.ndarray:
-    """Like :meth:`Stack.read`, for a file in memory."""
+def first_page(data: bytes, name: str, *, as_labels: bool = False, is_drawing: bool = False) -> np.ndarray:
+    """Like :meth:`Stack.read`, for a file in memory. ``is_drawing``: it is a mask or paint, and not a frame."""
     with _decoding(name):
-        return _decoded(_tiff_file(io.BytesIO(data)).pages.first, name, as_labels=as_labels)
+        return _decoded(_tiff_file(io.BytesIO(data)).pages.first, name, as_labels=as_labels, is_drawing=is_drawing)
 
 
 @contextlib.contextmanager
@@ -86,7 +86,9 @@ def _decoding(name: str) -> Iterator[None]:
         raise InputError(f"{name} cannot be decoded", shown(str(error)), UNREADABLE) from error
 
 
-def _decoded(page: Any, name: str, samples: Sequence[int] = (), skipped: int = 0, *, as_labels: bool) -> np.ndarray:
+def _decoded(
+    page: Any, name: str, samples: Sequence[int] = (), skipped: int = 0, *, as_labels: bool, is_drawing: bool = False
+) -> np.ndarray:
     check_pixels(name, page.imagelength, page.imagewidth)
     if not 0 < page.size <= 4 * MAX_PIXELS:
         raise ValueError(f"it has {page.size} samples")
@@ -98,8 +100,8 @@ def _decoded(page: Any, name: str, samples: Sequence[int] = (), skipped: int = 0
     image = np.moveaxis(planes[:, 0], 0, 2).reshape(page.imagelength, page.imagewidth, -1)
     image = image[..., list(samples)] if samples else image
     if not (as_labels and image.shape[2] == 1 and page.photometric != _PALETTE):
-        image = _as_shown(image, page, name)
-    if image.shape[2] == 4 and page.extrasamples[:1] == (_PREMULTIPLIED,):
+        image = _as_shown(image, page, name, is_drawing=is_drawing)
+    if image.shape[2] == 4 and _PREMULTIPLIED in page.extrasamples:
         opaque, alpha = np.iinfo(image.dtype).max, image[..., 3:]
         colours = image[..., :3] * (np.float32(opaque) / np.maximum(alpha, 1))
         image = np.dstack([colours.round().clip(max=opaque).astype(image.dtype), alpha])
@@ -107,7 +109,7 @@ def _decoded(page: Any, name: str, samples: Sequence[int] = (), skipped: int = 0
     return turned(image, orientation if orientation in range(1, 9) else 1)
 
 
-def _as_shown(samples: np.ndarray, page: Any, name: str) -> np.ndarray:
+def _as_shown(samples: np.ndarray, page: Any, name: str, *, is_drawing: bool) -> np.ndarray:
     """Grey, RGB or RGBA values that use the range of their type, from the stored ``samples`` [H, W, C].
 
     Signed, 32-bit and floating-point samples have no such range, and become float32.
@@ -124,14 +126,26 @@ def _as_shown(samples: np.ndarray, page: Any, name: str) -> np.ndarray:
     if kind in (_WHITE_IS_ZERO, _BLACK_IS_ZERO, _PALETTE):
         return ~image[..., :1] if kind == _WHITE_IS_ZERO and bits <= 8 else image[..., :1]
     if kind == _RGB or (kind == _YCBCR and page.compression in _JPEG):
-        return image[..., : 4 if _has_alpha(page) else 3]
+        alpha = _declared_alpha(page) or (3 if is_drawing and _has_drawn_alpha(image, page) else None)
+        return image[..., [0, 1, 2, alpha]] if alpha and alpha < image.shape[2] else image[..., :3]
     raise InputError(f"{name} cannot be used", "its colours are not grey or RGB", "save it as grey, RGB or RGBA")
 
 
-def _has_alpha(page: Any) -> bool:
-    """Whether a page is RGBA. tifffile declares any fourth plane as straight alpha, so that counts as a channel."""
-    is_plane = page.shaped[0] > 1 and page.extrasamples[:1] != (_PREMULTIPLIED,)
-    return bool(page.photometric == _RGB and page.samplesperpixel > 3 and not is_plane)
+def _declared_alpha(page: Any) -> int | None:
+    """The index of the sample that an RGB page declares as alpha, if there is one.
+
+    tifffile declares any fourth plane as straight alpha, so that counts as a channel.
+    """
+    kinds = (_PREMULTIPLIED,) if page.shaped[0] > 1 else (_PREMULTIPLIED, _STRAIGHT)
+    declared = (index for index, kind in enumerate(page.extrasamples, 3) if kind in kinds)
+    return next(declared, None) if page.photometric == _RGB else None
+
+
+def _has_drawn_alpha(image: np.ndarray, page: Any) -> bool:
+    """Whether the undeclared fourth sample of a drawing is alpha, as in Photoshop. It is not if it hides everything."""
+    if image.shape[2] < 4 or page.shaped[0] > 1:
+        return False
+    return bool(image[..., 3].any() or (image == image[0, 0]).all())
 
 
 def _tiff_file(source: Any, *, for_axes: bool = False) -> Any:
@@ -281,7 +295,7 @@ def _by_axes(path: Path, selection: Selection) -> tuple[list[Page], list[str]]:
             images = [image._replace(samples=(sample,)) for image in images for sample in samples]
         elif of_samples == "C":
             images = [image._replace(samples=(0, 1, 2) if first.photometric == _RGB else (0,)) for image in images]
-        elif _has_alpha(first):
+        elif _declared_alpha(first):
             notes.append("its fourth channel is declared as transparency, so its frames are shown over black")
     has_only_channels = [letter for letter, _ in axes] == ["C"]  # which is what tifffile calls an unnamed axis
     if has_only_channels and header.ome and selection.channel is None:

@@ -60,6 +60,9 @@ def _has_channels(path: Path) -> bool:
         first = file.pages.first
         if first.samplesperpixel == 4 and (frames[0].samples or first.shaped[0] > 1):
             return True
+        is_fourth_unused = first.samplesperpixel > 3 and not any(first.extrasamples[:1])
+        if is_fourth_unused and first.photometric == tifffile.PHOTOMETRIC.RGB:
+            return True
         has_axes = first.is_shaped or first.is_scanimage or first.is_fluoview
         return bool(has_axes and len(frames) != len(file.pages))
 

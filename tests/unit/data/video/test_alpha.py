@@ -56,4 +56,4 @@ def test_frames_are_multiplied_by_alpha_once(alpha, dtype, kind, tmp_path):
     else:
         path = write_tiff(tmp_path / "a.tif", np.stack([SOFT] * 3), alpha, dtype, bigtiff=kind == "large stack")
     frames, _ = read_frames(only_entry(path), FramesOptions(on_cut="ignore"))
-    assert abs(frames - over_black(SOFT)).max() <= 1
+    assert abs(frames - (SOFT[..., :3] * 1.0 if alpha == "unspecified" else over_black(SOFT))).max() <= 1
