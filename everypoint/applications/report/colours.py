@@ -105,7 +105,7 @@ def pseudo_depth_colours(nearness: np.ndarray) -> np.ndarray:
 
 
 def depth_colours(nearness: np.ndarray) -> np.ndarray:
-    """RGB uint8 [h, w, 3] of a pseudo-depth uint8 [h, w]: near (255) is bright, far is dark."""
+    """RGB uint8 [h, w, 3] of a true depth uint8 [h, w]: near (255) is bright, far is dark."""
     import cv2
 
     return cv2.cvtColor(cv2.applyColorMap(np.ascontiguousarray(nearness), cv2.COLORMAP_MAGMA), cv2.COLOR_BGR2RGB)

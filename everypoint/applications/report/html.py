@@ -46,6 +46,14 @@ FILES = {  # what people get of a preset, as attributes of its report
     "trails": "the paths of the points",
     "propagated": "your mask or paint in all frames; one image per frame lies beside it",
 }
+OBJECT_FILES = {  # the same of objects, as patterns in their folder
+    "objects.csv": "the area, centre, box and angle of each object in every frame",
+    "masks": "the objects' masks, one image per frame",
+    "cutout": "the objects with their transparency, one image per frame",
+    "cutout/video.*": "the same as a video",
+    "matte-*": "one object's opacity, one image per frame",
+    "boxes": "the objects as MOT and COCO files",
+}
 
 
 def write_report(
@@ -113,7 +121,9 @@ def page_context(
     presets, means = presets_of(averaged), means_of(averaged)
     slots = {name: slot for slot, method in enumerate(runs) for name in (method, *runs[method])}
     headline = means_of(over_seeds(comparisons[0].videos, runs)) if comparisons else means  # as in the table
-    players = plan_players([_first_runs(video, groups) for video in videos], options.max_video_mb)
+    damaged: dict[str, list[str]] = {}
+    players = plan_players([_first_runs(video, groups) for video in videos], options.max_video_mb, damaged)
+    videos = [replace(video, warnings=[*video.warnings, *damaged[video.name]]) for video in videos]
     style, *scripts = (
         Markup((TEMPLATES / name).read_text("utf-8")) for name in ("report.css", "player.js", "scene.js", "report.js")
     )
@@ -209,7 +219,10 @@ def _video(number: int, video: VideoReport, player: Player | None, page: Path, m
         "overlay": next((relative_link(path, page) for path in overlays if path), ""),
         "propagated": {name: relative_link(of.propagated, page) for name, of in video.results.items() if of.propagated},
         "objects": video.objects and relative_link(video.objects, page),
-        "geometry_files": _geometry_files(video.geometry, page) if video.geometry else [],
+        "shared_files": [
+            *(_object_files(video.objects.parents[1], page) if video.objects else ()),
+            *(_geometry_files(video.geometry, page) if video.geometry else ()),
+        ],
         "files": {preset: found for preset, one in video.results.items() if (found := _files(one, page))},
         "scores": tables.score_rows(scores, metrics_of(means)),
         "thresholds": [] if joints.MODE in scores else tables.score_rows(scores, BY_THRESHOLD),
@@ -222,6 +235,15 @@ def _files(result: PresetReport, page: Path) -> list[dict[str, str]]:
     named = [(path, what) for name, what in FILES.items() if (path := getattr(result, name))]
     named += [(path, "the tracks for another program") for path in result.exports]
     return [{"name": path.name, "what": what, "link": relative_link(path, page)} for path, what in named]
+
+
+def _object_files(folder: Path, page: Path) -> list[dict[str, str]]:
+    """Name, meaning and link of the files and folders of a video's objects."""
+    found = [(path, what) for pattern, what in OBJECT_FILES.items() for path in sorted(folder.glob(pattern))]
+    return [
+        {"name": path.relative_to(folder).as_posix(), "what": what, "link": relative_link(path, page)}
+        for path, what in found
+    ]
 
 
 def _geometry_files(cameras: Path, page: Path) -> list[dict[str, str]]:

@@ -131,19 +131,24 @@ class Player:
         return Markup(json.dumps(value).replace("<", "\\u003c"))  # so that no name can end the script element
 
 
-def plan_players(videos: Sequence[VideoReport], most: float) -> dict[str, Player]:
+def plan_players(
+    videos: Sequence[VideoReport], most: float, damaged: dict[str, list[str]] | None = None
+) -> dict[str, Player]:
     """The videos that the page contains, by name: the first ones, until it is full.
 
     A video that would take more than ``most`` megabytes shows every second frame, or every third, and so on.
+    ``damaged`` collects why files cannot be read, by video.
     """
     players, room = {}, TOTAL_MB
     for video in videos:
-        if room <= 0 or (frames := frames_of(video)) is None:
+        errors = [] if damaged is None else damaged.setdefault(video.name, [])
+        if room <= 0 or (frames := frames_of(video, errors)) is None:
             continue
-        tracks = {preset: found for preset, found in _read(video, "tracks", _tracks) if len(found.xy) == len(frames)}
+        readable = _read(video, "tracks", _tracks, errors)
+        tracks = {preset: found for preset, found in readable if len(found.xy) == len(frames)}
         if not tracks:
             continue
-        pictures = _read(video, "depth", lambda path: load_npy(path, mmap=True))
+        pictures = _read(video, "depth", lambda path: load_npy(path, mmap=True), errors)
         depths = {preset: found for preset, found in pictures if len(found) == len(frames)}
         layers, scene = dict(_layers(video, len(frames))), scene_of(video.geometry)
         if scene:  # its model's pseudo-depth only separates motions, and beside true depth it would mislead
@@ -184,10 +189,14 @@ def _over(path: Path, frame: np.ndarray) -> np.ndarray:
     return np.array(picture.convert("RGB"))
 
 
-def frames_of(video: VideoReport) -> np.ndarray | None:
-    """The frames of a video, stored or from its source; None if there are none."""
+def frames_of(video: VideoReport, errors: list[str] | None = None) -> np.ndarray | None:
+    """The frames of a video, stored or from its source; None if there are none, or if they are damaged."""
     if isinstance(video.frames, Path):
-        return load_npy(video.frames, mmap=True)
+        try:
+            return load_npy(video.frames, mmap=True)
+        except ArtifactError as error:
+            _note(error, [] if errors is None else errors)
+            return None
     return cast(np.ndarray, LazyFrames(video.frames, video.meta)) if video.frames and video.meta else None
 
 
@@ -195,14 +204,19 @@ def _stepped(frames: np.ndarray | LazyFrames, step: int, first: int = 0) -> np.n
     return frames.every(step, first) if isinstance(frames, LazyFrames) else frames[first::step]
 
 
-def _read(video: VideoReport, kind: str, load: Callable[[Path], Any]) -> Iterator[tuple[str, Any]]:
+def _read(video: VideoReport, kind: str, load: Callable[[Path], Any], errors: list[str]) -> Iterator[tuple[str, Any]]:
     """Each preset with the content of its file of this kind, unless that is missing or damaged."""
     for preset, result in video.results.items():
         try:
             if path := getattr(result, kind):
                 yield preset, load(path)
         except ArtifactError as error:
-            logger.warning("%s", error)
+            _note(error, errors)
+
+
+def _note(error: ArtifactError, errors: list[str]) -> None:
+    logger.warning("%s", error)
+    errors.append(str(error))
 
 
 def _tracks(path: Path) -> Tracks:

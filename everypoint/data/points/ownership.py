@@ -12,6 +12,8 @@ from everypoint.data.video.paths import VIDEO_SUFFIXES, shown
 from everypoint.data.video.sources.names import likeness_of
 from everypoint.errors import InputError, some
 
+VIDEO_COLUMN = re.compile("(video|movie|file)(path|name|file|filename|id|idx)?")
+
 log = logging.getLogger(__name__)
 
 
@@ -37,7 +39,7 @@ def own_video(source: Source, paths: Iterable[str], *, renamed: bool = False) ->
 def own_rows(source: Source, table: Table) -> Table:
     """The table without the rows of other videos, if a column names videos. An empty cell means this video."""
     for column, name in enumerate(map(plain, table.header)):
-        if match := re.fullmatch("(video|movie|file)(path|name|file|filename|id|idx)?", name):
+        if match := VIDEO_COLUMN.fullmatch(name):
             paths = dict.fromkeys(filter(None, (cells[column].strip() for _, cells in table.rows())))
             if paths and (match[1] != "file" or all(path.lower().endswith(tuple(VIDEO_SUFFIXES)) for path in paths)):
                 own = own_video(source, paths)

@@ -6,28 +6,23 @@ row is the query, the others are corrections. The file counts the frames of the 
 
 from __future__ import annotations
 
-import bisect
-import itertools
 import logging
 import math
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 import numpy as np
 
-from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.points import NO_RANGE, Corrections, Role
 from everypoint.base.artifacts.users_files import keep_copy
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.points.labels import Labels
-from everypoint.data.points.numbers import Numbers
-from everypoint.data.points.query_rows import Rows, cell_of, frame_of, outside_frame, rows_of, until_of
-from everypoint.data.points.reading import read_labels
-from everypoint.data.points.roles import ROLE_COLUMNS, changed_cells, roles_in
+from everypoint.data.points.query_rows import rows_in_use
+from everypoint.data.points.reading import own_columns, read_labels
 from everypoint.data.points.table import Sheet, Table
-from everypoint.data.video.paths import shown
+from everypoint.data.points.table_editor import TableEditor
 from everypoint.data.video.sources.beside import SLEAP
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
@@ -59,7 +54,7 @@ def queries_of(labels: Labels, meta: VideoMeta) -> tuple[np.ndarray, list[str], 
         queries float32 [N, 3] (t, x, y), where t is an index among the frames in use, their ids, and the corrections.
     """
     rows = labels.rows
-    steps, until, used = _in_use(rows, meta)
+    steps, until, used = rows_in_use(rows, meta)
     if not used.all():
         left = f"{(~used).sum()} of {len(used)} rows are left out, because their frames are not in use"
         log.warning("%s: %s", labels.name, left)
@@ -74,21 +69,6 @@ def queries_of(labels: Labels, meta: VideoMeta) -> tuple[np.ndarray, list[str], 
     column = np.searchsorted(tracks, rows.track[corrected])
     corrections = Corrections(column, places[corrected], rows.visible[corrected], until[corrected])
     return places[queries], [rows.ids[track] for track in tracks], corrections
-
-
-def _in_use(rows: Rows, meta: VideoMeta) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
-    """The t and until of each row among the frames in use, and whether the row concerns any of these frames."""
-    steps, rest = np.divmod(rows.t - meta.start, meta.stride)
-    used = (rest == 0) & (steps >= 0) & (steps < meta.frames)
-    last = np.clip((rows.until - meta.start) // meta.stride, NO_RANGE, meta.frames - 1)
-    late = np.flatnonzero(~used & (last > steps) & (last >= 0))  # occlusions that start in a frame that is not in use
-    taken = set(zip(rows.track[used].tolist(), steps[used].tolist(), strict=True)) if len(late) else set()
-    for k in late:
-        free = (t for t in range(max(steps[k] + 1, 0), last[k] + 1) if (rows.track[k], t) not in taken)
-        if (first := next(free, None)) is not None:
-            steps[k], used[k] = first, True
-            taken.add((rows.track[k], first))
-    return steps, last, used
 
 
 # ------------------------------------------------------------------------------------------------ writing
@@ -127,7 +107,11 @@ def writable_file(entry: Entry, meta: VideoMeta) -> Path:
     ):
         if source == path:
             keep_copy(path)
-        _write(path, Table.empty(COLUMNS), with_all_frames(meta), places_of(labels), labels.roles)
+        table = TableEditor(Table.empty(COLUMNS), with_all_frames(meta))
+        _edit(table, places_of(labels), labels.roles)
+        for name, t, cells in _own_cells(source, labels):
+            table.add_cells(name, t, cells)
+        table.write(path)
     return path
 
 
@@ -146,16 +130,19 @@ def with_all_frames(meta: VideoMeta) -> VideoMeta:
     return VideoMeta(meta.name, meta.source, "", meta.fps, sys.maxsize, height, width, height, width)
 
 
-def _tracks_in(table: Table) -> dict[str, dict[int, list[str]]]:
-    """The cells of every row, by track and frame of the source."""
-    found: dict[str, dict[int, list[str]]] = {}
-    numbers = Numbers()
-    for line, name, cells in rows_of(table):
-        t = frame_of(cells[table.columns["t"]], numbers, table, line)
-        if t in found.setdefault(name, {}):
-            raise table.wrong(line, f"the track {shown(name)!r} has another row for frame {t}", "keep one of them")
-        found[name][t] = cells
-    return found
+def _own_cells(file: Path, labels: Labels) -> Iterator[tuple[str, int, dict[str, str]]]:
+    """The id and the frame of each label in a table of ours, with its cells in the user's own columns by title."""
+    rows = labels.rows
+    if rows.line.any():  # the readers of other programs' files note no lines
+        table = Sheet(file).points()
+        own, cells = own_columns(table), dict(table.rows())
+        for track, t, line in zip(rows.track.tolist(), rows.t.tolist(), rows.line.tolist(), strict=True):
+            yield rows.ids[track], t, {table.header[column]: cells[line][column] for column in own}
+
+
+def editor_of(path: Path, meta: VideoMeta) -> TableEditor:
+    """The editor of ``NAME.queries.csv``, a new or an existing one; raises :class:`InputError` if it is unreadable."""
+    return TableEditor(Sheet(path).points() if path.exists() else Table.empty(COLUMNS), meta)
 
 
 def write_tracks(
@@ -176,72 +163,18 @@ def write_tracks(
     Raises:
         InputError: the file cannot be read, or a track would be visible in no frame or outside the frame.
     """
-    _write(path, Sheet(path).points() if path.exists() else Table.empty(COLUMNS), meta, tracks, roles or {})
+    table = editor_of(path, meta)
+    _edit(table, tracks, roles or {})
+    table.write(path)
 
 
-def _write(
-    path: Path, table: Table, meta: VideoMeta, tracks: Mapping[str, Sequence[Place]], roles: Mapping[str, Role]
-) -> None:
-    rows, used = _tracks_in(table), range(meta.start, meta.start + meta.frames * meta.stride, meta.stride)
-    comma = any("," in cells[table.columns[name]] for of in rows.values() for cells in of.values() for name in "xy")
-    changed = changed_cells(roles_in(table), roles)
-    needed = ["until"] if any(place.until is not None for places in tracks.values() for place in places) else []
-    needed += dict.fromkeys(name for of in changed.values() for name in of)
-    table, added = table.with_columns("id", "visible", *needed)
-    rows = {label: {t: cells + [""] * added for t, cells in of.items()} for label, of in rows.items()}
-    for label, places in tracks.items():
-        if places and not any(place.visible for place in places):
-            raise InputError(f"the track {shown(label)!r} would be occluded in all frames", cure="remove it instead")
-        for _, x, y, seen, _ in places:
-            if seen and not (0 <= x <= meta.original_width and 0 <= y <= meta.original_height):
-                raise outside_frame(f"the track {shown(label)!r} cannot be saved", x, y, meta)
-        before, blank = rows.get(label, {}), [""] * len(table.header)
-        for column in (table.columns[name] for name in ROLE_COLUMNS if name in table.columns):
-            blank[column] = next((cells[column] for cells in before.values() if cells[column]), "")
-        for cells, (name, text) in itertools.product([blank, *before.values()], changed.get(label, {}).items()):
-            cells[table.columns[name]] = cell_of(text)
-        kept = _outside(before, used, table)
-        written = {
-            used[place.t]: _written(before.get(used[place.t], blank), table, place, used, "," if comma else ".")
-            for place in places
-        }
-        rows[label] = kept | written if before and next(iter(before)) in kept else written | kept
-    number = table.columns["id"]  # rows without an id are named by their lines, which may change now
-    lines = [
-        [*cells[:number], cell_of(label), *cells[number + 1 :]] for label, of in rows.items() for cells in of.values()
-    ]
-    if lines:
-        atomic.write_bytes(path, table.written(lines))
-    else:
-        path.unlink(missing_ok=True)
-
-
-def _outside(rows: dict[int, list[str]], used: range, table: Table) -> dict[int, list[str]]:
-    """The rows of a track in frames that are not in use. Of an occlusion, the parts before and after them remain."""
-    kept = {t: cells for t, cells in rows.items() if t not in used}
-    for t, cells in rows.items():
-        until = until_of(cells, t, table, 0)
-        if covered := used[bisect.bisect_left(used, t) : bisect.bisect_right(used, until)]:
-            after = next(later for later in itertools.count(covered[-1] + 1) if later not in rows)
-            for first, last in ((t, covered[0] - 1), (after, until)):
-                if first <= last:
-                    kept[first] = list(cells)
-                    kept[first][table.columns["t"]], kept[first][table.columns["until"]] = str(first), str(last)
-    return kept
-
-
-def _written(cells: list[str], table: Table, place: Place, used: range, sign: str) -> list[str]:
-    """A copy of a row's cells with this place, which counts the frames ``used``. ``sign`` is the decimal sign."""
-    x, y = (
-        "" if math.isnan(value) else np.format_float_positional(np.float32(value), trim="-").replace(".", sign)
-        for value in place[1:3]
-    )
-    until = "" if place.until is None else str(used[min(place.until, len(used) - 1)])
-    values = {"t": str(used[place.t]), "x": x, "y": y, "visible": str(int(place.visible)), "until": until}
-    cells = list(cells)
-    for name in values.keys() & table.columns:
-        cells[table.columns[name]] = values[name]
-    return cells
+def _edit(table: TableEditor, tracks: Mapping[str, Sequence[Place]], roles: Mapping[str, Role]) -> None:
+    """Set the places and roles of tracks. Lines to tracks that ``roles`` does not name stay."""
+    for name, places in tracks.items():
+        table.set_places(name, places)
+        if role := roles.get(name):
+            others = (end for end in table.roles[name].lines if end not in roles)
+            table.set_role(name, role._replace(lines=tuple(dict.fromkeys([*role.lines, *others]))))
 
 
 def measure_file(entry: Entry) -> Path:

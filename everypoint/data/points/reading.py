@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import logging
 import re
 from collections.abc import Callable
@@ -14,10 +15,10 @@ from everypoint.base.artifacts.points import NO_RANGE
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.points.formats import deeplabcut, imagej, particles, sleap, trackmate
 from everypoint.data.points.labels import Labels, Source
-from everypoint.data.points.ownership import own_rows
+from everypoint.data.points.ownership import VIDEO_COLUMN, own_rows
 from everypoint.data.points.query_rows import check_rows, read_rows, units_of, warn_of, warn_of_alike
 from everypoint.data.points.roles import roles_in
-from everypoint.data.points.table import SOURCE_FRAME, Table, plain
+from everypoint.data.points.table import NAMES, SOURCE_FRAME, Table, plain
 from everypoint.data.points.units import FROM_1, name_and_unit, pixel_in
 from everypoint.data.points.visibility import Visibility
 from everypoint.data.video.paths import shown
@@ -96,6 +97,15 @@ def _read_ours(source: Source, last: int | None) -> Labels:
     has_other_flags = visibility.marking - {table.columns.get("visible")}  # which would overrule later edits
     converted = first or across or down or table != whole or header == NAPARI or has_other_flags
     return Labels(table.name, rows, roles_in(table), converted=bool(converted))
+
+
+def own_columns(table: Table) -> list[int]:
+    """The indices of the user's columns in a table of ours: those that decide neither a label nor how it is read."""
+    known = {*itertools.chain(*NAMES.values()), "times", "xsd", "step"}
+    ours = {*table.columns.values(), *Visibility(table).columns}
+    names = (plain(name_and_unit(title)[0]) for title in table.header)
+    free = (k for k, name in enumerate(names) if name not in known and not VIDEO_COLUMN.fullmatch(name))
+    return [k for k in free if k not in ours and plain(table.header[k]) not in known]
 
 
 def _is_tracker(table: Table) -> bool:

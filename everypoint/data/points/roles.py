@@ -61,14 +61,3 @@ def joined_roles(old: Mapping[str, Role], new: Mapping[str, Role]) -> tuple[list
         lines = tuple(dict.fromkeys([*before.lines, *(ids[end] for end in role.lines)]))
         roles[ids[name]] = Role(before.group or role.group, lines, before.colour or role.colour)
     return list(ids.values()), roles
-
-
-def changed_cells(before: Mapping[str, Role], roles: Mapping[str, Role]) -> dict[str, dict[str, str]]:
-    """By id and column, the texts that give tracks these roles. Lines to tracks that ``roles`` does not name stay."""
-    changed = {}
-    for name, role in roles.items():
-        old = before.get(name, Role())
-        lines = dict.fromkeys([*role.lines, *(end for end in old.lines if end not in roles)])
-        texts = (role.group, "|".join(lines), role.colour), (old.group, "|".join(old.lines), old.colour)
-        changed[name] = {column: new for column, new, was in zip(ROLE_COLUMNS, *texts, strict=True) if new != was}
-    return changed

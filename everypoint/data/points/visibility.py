@@ -56,12 +56,12 @@ class Visibility:
         self._table, self._detector = table, detector
         self._names = names = dict(enumerate(map(_bare, table.header)))
         read = {*_MEANINGS, "status", *(() if detector else ("confidence", "likelihood"))}
-        self._columns = [k for k, name in names.items() if name in read]
+        self.columns = [k for k, name in names.items() if name in read]
         self.marking: set[int] = set()  # the columns that have marked a row so far
 
     def of(self, cells: list[str], line: int) -> Status:
         """The status of a row. An empty cell marks nothing."""
-        texts = {k: text for k in self._columns if (text := cells[k].strip().lower()) not in MISSING}
+        texts = {k: text for k in self.columns if (text := cells[k].strip().lower()) not in MISSING}
         found = {k: self._status(k, text, line) for k, text in texts.items()}
         self.marking.update(k for k, status in found.items() if status)
         return max(found.values(), default=Status.VISIBLE)
@@ -72,7 +72,7 @@ class Visibility:
             column = self._table.name, shown(self._table.header[k].strip())[:40]
             if k in self.marking and _MEANINGS.get(name, (None,))[0] != Status.OCCLUDED:
                 log.warning("%s: rows that the column %r marks are no labels; rename it to keep them", *column)
-            elif k not in self._columns and _UNREAD.search(name) and not self._detector:
+            elif k not in self.columns and _UNREAD.search(name) and not self._detector:
                 log.warning("%s: the column %r is ignored; to mark rows, call it occluded or confidence", *column)
 
     def _status(self, column: int, text: str, line: int) -> Status:

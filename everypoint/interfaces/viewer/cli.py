@@ -57,10 +57,14 @@ def register(subparsers: argparse._SubParsersAction) -> None:
 def run(arguments: argparse.Namespace) -> None:
     """Serve the page until Ctrl-C. Raises :class:`everypoint.errors.EverypointError`."""
     import everypoint.pipeline.jobs.startup  # noqa: F401
-    from everypoint.interfaces.viewer.videos import find_videos, joined_video, with_preset
+    from everypoint.interfaces.viewer.meant import has_videos
+    from everypoint.interfaces.viewer.videos import find_videos, joined_video, with_preset, with_untracked
+    from everypoint.pipeline.clip.runs import is_results
 
     frames = shown_frames(arguments)
     videos = [joined_video(arguments.join, frames)] if arguments.join else find_videos(_path(arguments), frames)
+    if videos[0].results and has_videos(arguments.path) and not is_results(arguments.path):
+        videos = with_untracked(videos, arguments.path)
     if arguments.preset:
         videos = with_preset(videos, arguments.preset)
     title = f"{len(videos)} video{'s' if len(videos) > 1 else ''}"

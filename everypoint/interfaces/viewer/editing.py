@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Callable, Mapping
 from typing import Any, BinaryIO, Literal, NamedTuple
 
@@ -36,6 +37,7 @@ class SentEdit(BaseModel):
     changes: list[Change] = []
     clicked: NonNegativeInt | None = None  # the frame in which the changes have marked an object
     command: Literal["undo", "redo", "save"] | None = None
+    outside: bool = False  # the user has agreed to save outside the opened project
 
 
 class SentExport(BaseModel, defer_build=True):
@@ -66,16 +68,18 @@ def exchange(asked: Asked) -> Any:
         video.objects.click(sent.changes, sent.clicked)
     elif sent.changes:
         document.edit(sent.changes)
-    commands: dict[str, Callable[[], Any]] = {"undo": document.undo, "redo": document.redo, "save": video.save}
+    save = functools.partial(video.save, outside=sent.outside)
+    commands: dict[str, Callable[[], Any]] = {"undo": document.undo, "redo": document.redo, "save": save}
     saved = commands[sent.command]() if sent.command else None
     state = document.state(sent.since) | {"saved": saved, "unseen": video.work.points.unseen}
-    state |= {"cuts": video.tracks.cuts}
+    state |= {"cuts": video.tracks.cuts, "missing": video.work.missing_files()}
     return state | {"objects": video.objects.state(), "paint": video.paint.state(), "tasks": video.tasks.state()}
 
 
 def uncertain(asked: Asked) -> Any:
     """The frames in which a label helps most."""
-    return uncertain_data(asked.video, SentStudy.model_validate_json(asked.body))
+    with asked.video.tasks.running("Waiting for the tracks, to find an uncertain frame"):
+        return uncertain_data(asked.video, SentStudy.model_validate_json(asked.body))
 
 
 def stop(asked: Asked) -> None:

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
+from pathlib import Path
+
 import numpy as np
 
 from everypoint.base.artifacts.video import VideoMeta, load_frames, load_meta, stored_with_meta
 from everypoint.data.video.frame_cache import FrameCache
 from everypoint.data.video.sources.discover import Entry
-from everypoint.errors import InputError
+from everypoint.errors import ArtifactError, InputError
 from everypoint.interfaces.viewer.videos import Video
 from everypoint.pipeline.clip.runs import moved_source
 
@@ -15,7 +18,7 @@ BLANK = 48  # the grey on which tracks are shown without frames
 
 
 class MissingFrames(FrameCache):
-    """The frames of a long video whose source is gone. Reading one raises :class:`InputError`."""
+    """The frames of a video that has neither a source nor stored frames. Reading one raises :class:`InputError`."""
 
     def __init__(self, meta: VideoMeta) -> None:
         super().__init__(meta, None, np.broadcast_to(np.uint8(BLANK), (meta.frames, *meta.size, 3)))
@@ -34,8 +37,7 @@ def open_frames(video: Video) -> FrameCache:
     """The frames of a video; raises :class:`everypoint.errors.EverypointError` if it cannot be read."""
     if video.results is not None:
         folder = video.results / "frames"
-        if stored_with_meta(folder):  # their hash is not checked, since that takes longer than people wait
-            stored = load_frames(folder, verify=False)
+        if (stored := stored_frames(folder)) is not None:
             frames = FrameCache(load_meta(folder), None, stored)
         else:
             frames = _streamed(video, load_meta(folder))
@@ -51,8 +53,18 @@ def open_frames(video: Video) -> FrameCache:
     return Reader(video.entry, video.frames)
 
 
+def stored_frames(folder: Path) -> np.ndarray | None:
+    """The frames in a run's folder; None if there are none, or if their file is damaged.
+
+    Their hash is not checked, since that takes longer than people wait.
+    """
+    with contextlib.suppress(ArtifactError):
+        return load_frames(folder, verify=False) if stored_with_meta(folder) else None
+    return None
+
+
 def _streamed(video: Video, meta: VideoMeta) -> FrameCache:
-    """Reopen the source of a long video, whose results have its metadata but no stored frames."""
+    """Reopen the source of a video whose results have its metadata but no stored frames."""
     frames = _reopened(video.entry, meta, meta.size) if video.entry else None
     if frames is None:
         return MissingFrames(meta)

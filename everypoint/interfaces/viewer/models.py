@@ -8,10 +8,8 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-import cv2
 import numpy as np
 
-from everypoint.applications.report.colours import depth_colours
 from everypoint.base.artifacts.stored_dense import Dense
 from everypoint.base.artifacts.stored_tracks import Tracks
 from everypoint.base.track_arrays import TracksWithError
@@ -88,7 +86,7 @@ class Answering:
             clip = self._clip
         return clip.dense(frame)
 
-    def depth_png(self, t: int) -> bytes:
-        """The pseudo-depth of a frame as colours."""
+    def nearness(self, t: int) -> np.ndarray:
+        """The pseudo-depth uint8 [h, w] of a frame; 255 is nearest."""
         with self._lock:
-            return cv2.imencode(".png", depth_colours(self._nearness(t))[..., ::-1])[1].tobytes()
+            return self._nearness(t)

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 import cv2
 import numpy as np
 
+from everypoint.applications.report.colours import pseudo_depth_colours
 from everypoint.base.artifacts.stored_tracks import Tracks
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.points.queries_csv import queries_file
@@ -19,13 +20,14 @@ from everypoint.data.video.frame_cache import FrameCache
 from everypoint.data.video.paths import shown
 from everypoint.data.video.sidecars import read_mask
 from everypoint.errors import EverypointError, InputError
+from everypoint.interfaces.viewer.destination import save_folder, saves_outside
 from everypoint.interfaces.viewer.document.items import Marked, point_of
 from everypoint.interfaces.viewer.frames import open_frames, open_originals, picture_of
 from everypoint.interfaces.viewer.kept import GIGABYTES, Kept, identity
 from everypoint.interfaces.viewer.models import models_of
-from everypoint.interfaces.viewer.run_results import RunResults
+from everypoint.interfaces.viewer.run_results import RunResults, stored_objects
 from everypoint.interfaces.viewer.scan import Scan
-from everypoint.interfaces.viewer.source import SourceWatch, notice_of, verified
+from everypoint.interfaces.viewer.source import SourceWatch, notice_of, problems_of, verified
 from everypoint.interfaces.viewer.tasks import Tasks
 from everypoint.interfaces.viewer.tools.objects import ObjectTool
 from everypoint.interfaces.viewer.tools.paint import PaintTool
@@ -139,7 +141,8 @@ class Opened:
     def _description(self) -> dict[str, Any]:
         """What the page needs to know besides frames and tracks."""
         meta = self.meta
-        entry = self.video.own_entry
+        entry, folder = self.video.own_entry, save_folder(self.video)
+        models = [name for name in models_of(self.video) if name in self.run.presets]
         return {
             "frames": meta.frames,
             "start": meta.start,
@@ -149,9 +152,13 @@ class Opened:
             "shrunk": meta.shrunk,
             "fps": (meta.playback_fps or meta.fps) / meta.stride,
             "presets": [{"name": name, "score": self.run.score(name)} for name in self.run.presets],
-            "models": [name for name in models_of(self.video) if name in self.run.presets],
+            "models": models,
+            "depths": [name for name in self.run.presets if name in models or name in self.run.depths],
             "tracker": self.video.preset,
             "file": shown(queries_file(entry)) if entry and entry.kind != "tapvid" else None,
+            "folder": folder and shown(folder),
+            "outside": saves_outside(self.video),
+            "problems": [*problems_of(self.video), *self.run.problems()],
             "mask": self.has_mask,
             "notice": notice_of(self.video, meta),
         }
@@ -172,6 +179,11 @@ class Opened:
     def _originals(self) -> FrameCache:
         self.check_source()
         return open_originals(self.video, self.meta) or self.frames
+
+    def depth(self, preset: str, t: int) -> bytes:
+        """A preset's pseudo-depth of frame t as a PNG, in the report's colours: as stored, or else from its model."""
+        nearness = self.run.depths[preset][t] if preset in self.run.depths else self.tracks.model(preset).nearness(t)
+        return cv2.imencode(".png", pseudo_depth_colours(nearness)[..., ::-1])[1].tobytes()
 
     def masked(self, frame: int) -> np.ndarray:
         """A grid of raster points [N, 2] on the mask of a frame; raises :class:`InputError` if there are none."""
@@ -233,7 +245,7 @@ class Opened:
     @_Once
     def objects(self) -> ObjectTool:
         """Segments the document's objects."""
-        drawn, stored = bool(self.video.entry and self.video.entry.drawn_objects), self.video.stored_objects
+        drawn, stored = bool(self.video.entry and self.video.entry.drawn_objects), stored_objects(self.video)
         return ObjectTool(self.work.document, self.tasks, self._scan.result, self.kept, drawn=drawn, stored=stored)
 
     @_Once
@@ -253,8 +265,14 @@ class Opened:
         """The final tracks of points in all frames."""
         return self.tracks.track(marked, range(self.meta.frames))
 
-    def save(self) -> list[str]:
-        """Save the document, and return the names of the files that were written."""
+    def save(self, *, outside: bool = False) -> list[str]:
+        """Save the document, and return the names of the files that were written.
+
+        ``outside``: the user has agreed to write outside the opened project.
+        """
+        if not outside and saves_outside(self.video):
+            what = f"nothing is saved in {shown(save_folder(self.video))}"
+            raise InputError(what, "it lies outside the opened project", "confirm that in the page")
         if self.video.results:  # what was marked in their frames must not land beside other footage
             self.check_source()
         names = self.work.document.save()

@@ -191,7 +191,7 @@ class Pages:
     def depth(self, request: Request) -> Response:
         """The pseudo-depth that the model of a preset gives a frame."""
         video, preset, t = self._video(request), request.path_params["preset"], request.path_params["t"]
-        return Response(video.tracks.model(preset).depth_png(t), media_type="image/png", headers=KEEP)
+        return Response(video.depth(preset, t), media_type="image/png", headers=KEEP)
 
     def truth(self, request: Request) -> Response:
         """The annotated tracks, or null."""

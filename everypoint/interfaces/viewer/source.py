@@ -11,7 +11,9 @@ from everypoint.data.video.paths import is_image_name, names_in, shown
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.growth import has_only_grown, snapshot_of
 from everypoint.errors import InputError
+from everypoint.interfaces.viewer.frames import stored_frames
 from everypoint.interfaces.viewer.kept import digest_of
+from everypoint.interfaces.viewer.run_results import stored_objects
 from everypoint.interfaces.viewer.videos import Video
 from everypoint.pipeline.clip.runs import has_changed
 
@@ -75,3 +77,16 @@ def notice_of(video: Video, meta: VideoMeta) -> str:
         (height, width), (full_height, full_width) = meta.size, meta.original_size
         sentences.append(f"Cut-outs and paint are enlarged from {width}x{height} to {full_width}x{full_height}.")
     return " ".join(sentences)
+
+
+def problems_of(video: Video) -> list[str]:
+    """Sentences about stored frames that cannot be used, and about objects that the next run would remove."""
+    problems = []
+    if video.results and stored_with_meta(folder := video.results / "frames") and stored_frames(folder) is None:
+        cause = "damaged" if (folder / "frames.npy").exists() else "missing"
+        effect = "the frames are read from the video" if video.entry else "nothing new can be tracked"
+        problems.append(f"frames/frames.npy is {cause}, so {effect}.")
+    if video.own_entry and stored_objects(video):
+        cause = "The marks or drawn masks of the run's objects are not beside the video"
+        problems.append(f"{cause}. Copy them there, or the next run removes these objects.")
+    return problems

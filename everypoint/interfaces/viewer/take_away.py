@@ -18,6 +18,7 @@ from everypoint.interfaces.viewer.opened import Opened
 from everypoint.interfaces.viewer.sent import SentExport
 from everypoint.interfaces.viewer.tasks import report
 from everypoint.interfaces.viewer.tools.study import shown_tracks
+from everypoint.interfaces.viewer.videos import DEFAULT_PRESET
 
 
 def exported(tracks: Tracks, name: str, kind: str) -> tuple[str, BinaryIO]:
@@ -54,6 +55,9 @@ def taken(video: Opened, sent: SentExport) -> tuple[str, BinaryIO] | str:
     if len(frames) < video.meta.frames:
         tracks = tracks.between(frames[0], frames[-1])
         name += f"-{tracks.source_frames[0]}-{tracks.source_frames[-1]}"
+    if video.run.presets or video.video.preset != DEFAULT_PRESET:  # otherwise there is no choice
+        presets = {point.source[0] if point.source else point.model or video.video.preset for point in points}
+        name += f"-{sent.preset or '+'.join(sorted(presets))}"
     if known is None:
         return exported(tracks, name, sent.kind)
     measure, ids = sent.checked(), set(tracks.query_ids)
@@ -85,7 +89,8 @@ def stmaps(video: Opened, frame: int, model: str = "") -> tuple[str, BinaryIO]:
     require("OpenEXR", "an STMap")  # before every pixel is tracked
     dense = video.tracks.colours(frame, model).dense
     with tempfile.TemporaryDirectory() as folder:
-        out = Path(folder) / f"{video.video.name}-stmap-{video.meta.start + frame * video.meta.stride}"
+        name = f"{video.video.name}-{model}" if model else video.video.name
+        out = Path(folder) / f"{name}-stmap-{video.meta.start + frame * video.meta.stride}"
         save_stmaps(out, dense)
         return _opened(out)
 

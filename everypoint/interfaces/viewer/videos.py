@@ -40,12 +40,6 @@ class Video:
         """The source beside which people's work is read and saved; None if there is no such place."""
         return None if self.problem else self.entry
 
-    @property
-    def stored_objects(self) -> Path | None:
-        """The run's list of objects, if their marks cannot be read beside the video."""
-        listing = self.results / "objects" / "objects.json" if self.results and not self.own_entry else None
-        return listing if listing and listing.is_file() else None
-
     def to_json(self) -> dict[str, Any]:
         """The video as plain JSON values."""
         return vars(self) | {
@@ -94,6 +88,13 @@ def find_videos(path: Path, frames: FramesOptions | None = None) -> list[Video]:
         what = "--start, --max-frames, --clock, --channel and --plane do not apply to results"
         raise InputError(what, "they have their run's frames", cure)
     return videos
+
+
+def with_untracked(videos: Sequence[Video], folder: Path) -> list[Video]:
+    """The videos of some results, and then those in a folder that these lack."""
+    tracked = {os.path.realpath(file) for video in videos if video.entry for file in video.entry.files}
+    others = (entry for entry in discover(folder, hints=False) if os.path.realpath(entry.path) not in tracked)
+    return [*videos, *(_without_results(entry, None) for entry in others)]
 
 
 def _of_results(folder: Path, sources: Mapping[str, RecordedSource]) -> Video:

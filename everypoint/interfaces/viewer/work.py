@@ -13,15 +13,18 @@ from typing import Any
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.assets.cache import cache_entry
+from everypoint.data.video.paths import shown
 from everypoint.errors import ArtifactError, InputError
 from everypoint.interfaces.viewer.document.document import Document
 from everypoint.interfaces.viewer.document.files import MarksFile, MeasureFile, PointsFile
+from everypoint.interfaces.viewer.document.fingerprint import files_of, samples_of
 from everypoint.interfaces.viewer.document.items import Item, Marked, point_items
-from everypoint.interfaces.viewer.document.legacy import former_changes
+from everypoint.interfaces.viewer.document.legacy import FormerOwner, former_changes
+from everypoint.interfaces.viewer.document.owner import Claim, Owner
 from everypoint.interfaces.viewer.document.paint_folder import PaintFolder
-from everypoint.interfaces.viewer.document.recovery import Images, Origin, Recovery, Source
+from everypoint.interfaces.viewer.document.recovery import Images, Origin, Recovery
 from everypoint.interfaces.viewer.kept import Kept, digest_of, identity
-from everypoint.interfaces.viewer.run_results import tracked_points
+from everypoint.interfaces.viewer.run_results import segmented_marks, stored_objects, tracked_points
 from everypoint.interfaces.viewer.videos import Video
 
 
@@ -34,11 +37,20 @@ class Work:
         self.points = PointsFile(video.own_entry, meta, tracked)
         self.measure = MeasureFile(video.own_entry, meta)
         drawn = functools.cache(lambda: _drawn_names(video, meta))
-        self.marks = MarksFile(video.own_entry, meta, drawn)
+        self.marks = MarksFile(video.own_entry, meta, drawn, segmented_marks(video))
         stores: dict[str, Any] = {"point": self.points, "measure": self.measure, "object": self.marks}
         stores["paint"] = PaintFolder(video.own_entry, meta, self.images)
         self._recovery = _recovery(video, meta, kept, self.images)
         self.document = Document(stores, self._recovery, drawn, _name_in_run(tracked))
+
+    def missing_files(self) -> list[str]:
+        """A message for each missing file beside the video whose items come from the last run instead."""
+        stores = {"points": self.points, "objects": self.marks}
+        return [
+            f"{shown(store.path.name)} is missing, so the {what} of the last run are shown. Save them for the next run."
+            for what, store in stores.items()
+            if store.is_behind and store.path
+        ]
 
     def unsaved_elsewhere(self) -> list[str]:
         """A message for each other range of the video that has unsaved work, which tells how to open it."""
@@ -46,17 +58,23 @@ class Work:
 
 
 def _recovery(video: Video, meta: VideoMeta, kept: Kept, images: Images) -> Recovery:
-    """The store of unsaved work for these frames. Its key is the video's path, or that of results without a video.
-
-    ``origin`` finds work in other ranges of the video, and ``content`` recognises the video after it has been moved.
-    """
-    source = (video.own_entry.path if video.own_entry else video.results or Path()).resolve()
-    frames = meta.start, meta.stride, meta.frames
-    folder = cache_entry("unsaved") / digest_of([source, *frames, *meta.original_size])
-    origin = Origin(digest_of([source, *meta.original_size]), *frames)
-    sizes = [(name, size) for name, size, _ in identity(source)[1]]
-    content = digest_of([source.name, sizes if video.own_entry else meta.source_hash, *frames, *meta.original_size])
-    return Recovery(folder if kept.flows else None, images, former_changes(kept), origin, Source(str(source), content))
+    """The store of unsaved work for these frames. Its key is where the video or its results are, and their content."""
+    entry, results = video.own_entry, video.results and video.results.resolve()
+    path, files = entry.path.resolve() if entry else results or Path(), files_of(entry) if entry else []
+    frames = [meta.start, meta.stride, meta.frames, *meta.original_size]
+    owner = Owner(
+        video=str(path) if entry else "",
+        is_images=bool(entry and entry.kind == "images"),
+        samples=list(samples_of(files)),
+        results=str(results or ""),
+        source_hash=meta.source_hash if results else "",
+        frames=frames,
+    )
+    sizes = [(name, size) for name, size, _ in identity(path)[1]] if entry else meta.source_hash
+    former = FormerOwner(digest_of([path, *frames]), digest_of([path.name, sizes, *frames]))
+    folder = cache_entry("unsaved") / digest_of([path, *frames, owner.samples or owner.source_hash])
+    origin = Origin(digest_of([path, *meta.original_size]), *frames[:3])
+    return Recovery(folder if kept.flows else None, images, former_changes(kept), origin, Claim(owner, files, former))
 
 
 def _name_in_run(tracked: list[Marked]) -> Callable[[Item], str]:
@@ -74,9 +92,9 @@ def _name_in_run(tracked: list[Marked]) -> Callable[[Item], str]:
 
 def _drawn_names(video: Video, meta: VideoMeta) -> list[str]:
     """The names of the objects in the drawn masks beside a video, or the numbers of those of its run."""
-    if video.stored_objects:
+    if listing := stored_objects(video):
         with contextlib.suppress(ArtifactError):  # the Object tool reports it
-            return [str(row["number"]) for row in atomic.read_json(video.stored_objects)["objects"]]
+            return [str(row["number"]) for row in atomic.read_json(listing)["objects"]]
     if video.entry is None or not video.entry.drawn_objects:
         return []
     from everypoint.pipeline.clip.objects import marked_objects  # a page without drawn masks must not wait for it

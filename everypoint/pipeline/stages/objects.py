@@ -61,7 +61,8 @@ def run(
     found = segmented(footage, marked, folder / "stored")
     rows = [{"number": one.number, "name": one.name, "file": file_of(one, video, chosen)} for one in marked]
     save_as_results(found, folder, cutouts=chosen.cutouts, videos=chosen.videos)
-    atomic.write_json(output, {"objects": rows})
+    # The viewer needs the marks where the results have travelled without their file.
+    atomic.write_json(output, {"objects": rows, "marks": [mark._asdict() for mark in marks]})
 
 
 def _former(step: Step, parts: dict[str, Any]) -> dict[str, Any]:

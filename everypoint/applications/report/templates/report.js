@@ -198,3 +198,31 @@ for (const section of sections) {
 }
 document.getElementById("open-all")?.addEventListener("click", () => { for (const section of sections) section.open = true; });
 document.getElementById("close-all")?.addEventListener("click", () => { for (const section of sections) section.open = false; });
+
+// A copy of the results may lack the linked videos. A page on disk can test only those, by reading their headers.
+const probe = (address) => new Promise((done) => {
+  const video = Object.assign(document.createElement("video"), { preload: "metadata", src: address });
+  video.onerror = () => done(false);
+  video.onloadedmetadata = () => {
+    video.removeAttribute("src"); // which frees its decoder
+    video.load();
+    done(true);
+  };
+});
+const probed = new Set();
+const withdrawMissing = async (section) => {
+  if (!section.open || probed.has(section) || !document.createElement("video").canPlayType('video/mp4; codecs="avc1.64001f"')) return;
+  probed.add(section);
+  const elements = all('a[href$=".mp4"], video', section);
+  const addressOf = (element) => element.getAttribute("href") ?? element.getAttribute("src");
+  const missing = [];
+  for (const address of new Set(elements.map(addressOf))) if (!await probe(address)) missing.push(address);
+  if (!missing.length) return;
+  for (const element of elements.filter((one) => missing.includes(addressOf(one)))) element.replaceWith(element.textContent && `${element.textContent} (missing)`);
+  const textContent = `These videos are missing beside this page, or damaged: ${missing.map((address) => decodeURIComponent(address.slice(2))).join(", ")}.`;
+  section.querySelector("summary").after(Object.assign(document.createElement("div"), { className: "alert warn", role: "note", textContent }));
+};
+for (const section of sections) {
+  section.addEventListener("toggle", () => withdrawMissing(section));
+  withdrawMissing(section);
+}

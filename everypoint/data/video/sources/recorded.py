@@ -55,6 +55,16 @@ def read_sources(results: Path) -> dict[str, RecordedSource]:
     return {name: _found(locations, *stored) for name, stored in videos.items()}
 
 
+def left_behind(results: Path) -> set[str]:
+    """The names of the videos that are read at their former place, because the results were moved without them."""
+    record = recall(results / SOURCES, _Record)
+    if record is None or os.path.realpath(record.origin) == os.path.realpath(results):
+        return set()
+    locations = Locations(results / SOURCES, record.origin)
+    firsts = {name: path.partition(JOINED)[0] for name, (path, _, _) in record.videos.items()}
+    return {name for name, path in firsts.items() if locations.find(path).path != os.path.abspath(results / path)}
+
+
 def _found(locations: Locations, path: str, content: str, place: str) -> RecordedSource:
     files = [locations.find(file) for file in path.split(JOINED)]
     places = (found.original or found.path for found in map(locations.find, place.split(JOINED)))

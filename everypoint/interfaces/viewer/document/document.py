@@ -26,6 +26,8 @@ Step = list[Change]
 class Store(Protocol):
     """Where the items of one kind are saved. Expected failures are an :class:`EverypointError`."""
 
+    is_behind: bool  # whether it has given items that its file still lacks
+
     def checked(self, item: Item) -> Item:
         """Validate an item from the page, and normalise it to what reading it back would give."""
 
@@ -35,8 +37,8 @@ class Store(Protocol):
     def read(self) -> list[Item]:
         """The items as they are saved now."""
 
-    def write(self, before: Sequence[Item], after: Sequence[Item]) -> str:
-        """Apply a change to the file that was just read, and return its name."""
+    def write(self, before: Mapping[str, Item], after: Mapping[str, Item]) -> str:
+        """Apply a change of the items, by key, to the file that was just read, and return its name."""
 
 
 class Document:
@@ -88,7 +90,8 @@ class Document:
         """The kinds whose items differ from their files."""
         with self._lock:
             pairs = [(self._saved.get(key), content(item)) for key, item in self._items.items()]
-        return {(saved or item or {})["kind"] for saved, item in pairs if saved != item}
+        behind = {kind for kind, store in self._stores.items() if store.is_behind}
+        return behind | {(saved or item or {})["kind"] for saved, item in pairs if saved != item}
 
     def state(self, since: int = 0) -> dict[str, Any]:
         """The changes since the revision ``since``, as JSON for a tab. Unchanged items are null."""
@@ -249,7 +252,7 @@ class Document:
             raise InputError(self._problems[kind])
         before = self._saved_of(kind)
         after = {key: content(item) or {} for key, item in self.of_kind(kind).items()}
-        name = self._stores[kind].write(list(before.values()), list(after.values()))
+        name = self._stores[kind].write(before, self.of_kind(kind))
         self._saved = {key: item for key, item in self._saved.items() if key not in before} | after
         self._read(kind)
         return name

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from everypoint.applications.segmentation.numbering import numbers_of, with_numbers
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.points import NO_RANGE, Corrections, Role
+from everypoint.base.artifacts.users_files import keep_copy
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.marks.mark import Mark
 from everypoint.data.marks.reading import read_marks
@@ -16,16 +17,17 @@ from everypoint.data.marks.saving import marks_file, update_marks
 from everypoint.data.points.labels import Labels
 from everypoint.data.points.queries_csv import (
     Place,
+    editor_of,
     measure_file,
     queries_file,
     queries_of,
     writable_file,
-    write_tracks,
 )
 from everypoint.data.points.reading import read_labels
 from everypoint.data.video.paths import shown
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
+from everypoint.interfaces.viewer.deleted import is_missing, note_saved
 from everypoint.interfaces.viewer.document.items import (
     Item,
     Marked,
@@ -34,13 +36,15 @@ from everypoint.interfaces.viewer.document.items import (
     marks_of,
     object_items,
     point_items,
-    point_of,
 )
+from everypoint.interfaces.viewer.document.point_edits import PointEdits
 from everypoint.interfaces.viewer.kept import identity
 
 
 class Sidecar:
     """Base class for a file beside a video. It has no path if the source is missing or part of a data set."""
+
+    is_behind = False
 
     def __init__(self, entry: Entry | None, meta: VideoMeta) -> None:
         self._entry = entry if entry and entry.kind != "tapvid" else None
@@ -67,7 +71,7 @@ class Sidecar:
 class PointsFile(Sidecar):
     """``NAME.queries.csv``. ``unseen`` has the names of those points that have no place in the frames in use.
 
-    Without a source, it has the points that were ``tracked`` by a run.
+    While the source or the file is missing, it has the points that were ``tracked`` by a run.
     """
 
     unseen: Sequence[str] = ()
@@ -75,7 +79,8 @@ class PointsFile(Sidecar):
 
     def __init__(self, entry: Entry | None, meta: VideoMeta, tracked: Sequence[Marked] = ()) -> None:
         super().__init__(entry, meta)
-        self._tracked = [] if entry else list(tracked)
+        self._tracked = list(tracked) if self.path is None or is_missing(self.path) else []
+        self._edits = PointEdits()
 
     def _path_of(self, entry: Entry) -> Path:
         return queries_file(entry)
@@ -93,18 +98,23 @@ class PointsFile(Sidecar):
     def read(self) -> list[Item]:
         """Read the points that are visible in the frames in use as items, and update ``unseen``."""
         labels = self.labels()
+        self._tracked = [] if labels else self._tracked
+        self.is_behind = bool(self._tracked and self.path)
         points = self.marked(labels) if labels else self._tracked
         self.unseen = sorted(set(labels.rows.ids if labels else ()) - {point.id for point in points})
         return point_items(points)
 
-    def write(self, before: Sequence[Item], after: Sequence[Item]) -> str:
-        """Write the points that have changed, and return the file's name. Other points in it stay as they are."""
-        old = {item["name"]: item for item in before}
-        changed = [point_of(item) for item in after if item != old.pop(item["name"], None)]
-        points = changed + [Marked(name, []) for name in old]
+    def write(self, before: Mapping[str, Item], after: Mapping[str, Item]) -> str:
+        """Write what has changed, and return the file's name. A copy keeps deleted labels that the page cannot show."""
         path = writable_file(self._source("points"), self._meta)
-        write_tracks(path, self._meta, {one.id: one.places for one in points}, {one.id: one.role for one in points})
-        return shown(path.name)
+        table, before = editor_of(path, self._meta), {} if self.is_behind else before
+        needs_copy = self._edits.deletes_other_frames(table, before, after)
+        edits = self._edits.applied(table, before, after)
+        note = f" (removed points had labels in other frames; see {keep_copy(path).name})" if needs_copy else ""
+        table.write(path)
+        self._edits, self._tracked = edits, []
+        note_saved(path)
+        return shown(path.name + note)
 
 
 def points_of(queries: Any, ids: Iterable[str], corrections: Corrections) -> list[Marked]:
@@ -138,11 +148,11 @@ class MeasureFile(Sidecar):
         """The file's options as a list of one item."""
         return [{"kind": "measure", "name": "", "options": self.options()}]
 
-    def write(self, before: Sequence[Item], after: Sequence[Item]) -> str:
+    def write(self, before: Mapping[str, Item], after: Mapping[str, Item]) -> str:
         """Write the file, or delete it if there are no options. Returns its name."""
         import yaml
 
-        options = after[0]["options"] if after else {}
+        options = next((item["options"] for item in after.values()), {})
         path = measure_file(self._source("measures"))
         if options:
             text = yaml.safe_dump(options, sort_keys=False, default_flow_style=None, allow_unicode=True)
@@ -160,13 +170,23 @@ def checked_measure(options: Any) -> dict[str, Any]:
 
 
 class MarksFile(Sidecar):
-    """``NAME.objects.csv``, or a detector's file until the first Save. ``drawn`` is that of the document."""
+    """``NAME.objects.csv``, or a detector's file until the first Save.
+
+    ``drawn`` is that of the document. While the file is missing, it has the marks that a run has ``segmented``.
+    """
 
     _rows: Sequence[Mark] = ()
     checked = staticmethod(checked_object)
 
-    def __init__(self, entry: Entry | None, meta: VideoMeta, drawn: Callable[[], Collection[str]] = tuple) -> None:
+    def __init__(
+        self,
+        entry: Entry | None,
+        meta: VideoMeta,
+        drawn: Callable[[], Collection[str]] = tuple,
+        segmented: Sequence[Mark] = (),
+    ) -> None:
         super().__init__(entry, meta)
+        self._segmented = segmented if self.path and is_missing(self.path) else ()
         self._drawn = drawn
 
     def _path_of(self, entry: Entry) -> Path:
@@ -175,15 +195,21 @@ class MarksFile(Sidecar):
     def read(self) -> list[Item]:
         """The objects with their marks of all frames."""
         path = self.path
-        self._rows = read_marks(path, self._meta, self._entry) if path and path.exists() else []
+        exists = path is not None and path.exists()
+        self._segmented = () if exists else self._segmented
+        self.is_behind = bool(self._segmented)
+        self._rows = read_marks(path, self._meta, self._entry) if path and exists else self._segmented
         return object_items(self._rows)
 
-    def write(self, before: Sequence[Item], after: Sequence[Item]) -> str:
+    def write(self, before: Mapping[str, Item], after: Mapping[str, Item]) -> str:
         """Write the marks that have changed."""
         entry = self._source("objects")
-        drawn = self._drawn()
-        marks = with_numbers(self._in_order(after), numbers_of(marks_of(after), drawn), drawn)  # order sets numbers
-        return shown(update_marks(marks_file(entry), self._rows, marks, self._meta, entry).name)
+        drawn, items = self._drawn(), list(after.values())
+        marks = with_numbers(self._in_order(items), numbers_of(marks_of(items), drawn), drawn)  # order sets numbers
+        path = update_marks(marks_file(entry), () if self.is_behind else self._rows, marks, self._meta, entry)
+        self._segmented = ()
+        note_saved(path)
+        return shown(path.name)
 
     def _in_order(self, items: Sequence[Item]) -> list[Mark]:
         """Marks in the order of the file, whose objects may alternate. A new one follows the one that preceded it."""

@@ -25,6 +25,7 @@ from everypoint.data.video.paths import shown
 from everypoint.errors import InputError
 
 Item = dict[str, Any]
+Pair = tuple[Item | None, Item | None]  # as it is saved, and as it is in the page
 Coordinate = Annotated[float, BeforeValidator(lambda value: math.nan if value is None else value)]
 
 

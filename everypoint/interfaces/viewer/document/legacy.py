@@ -3,17 +3,31 @@
 from __future__ import annotations
 
 import contextlib
+import os
 from collections.abc import Sequence
-from typing import Any
+from pathlib import Path
+from typing import Any, NamedTuple
 
 from everypoint.base.artifacts import atomic
 from everypoint.data.marks.mark import Mark
+from everypoint.data.video.cache import recall
 from everypoint.errors import EverypointError
-from everypoint.interfaces.viewer.document.items import Item, checked_point, object_items
-from everypoint.interfaces.viewer.document.recovery import Pair
+from everypoint.interfaces.viewer.document.items import Item, Pair, checked_point, object_items
 from everypoint.interfaces.viewer.kept import Kept
 
 ABSENT = (EverypointError, KeyError, TypeError, ValueError)
+
+
+class FormerOwner(NamedTuple):
+    """How earlier releases recognised a video, of whose content they recorded nothing."""
+
+    folder: str  # the name of its folder of unsaved work
+    signature: str  # a digest of the names and sizes of its files, and of the frames in use
+
+    def covers(self, folder: Path) -> bool:
+        """Whether a folder that they have written has the work of the video, which may have been moved."""
+        path, signature = recall(folder / "source.json", tuple[str, str]) or ("", "")
+        return folder.name == self.folder or (signature == self.signature and not os.path.exists(path))
 
 
 def former_changes(kept: Kept) -> list[Pair]:

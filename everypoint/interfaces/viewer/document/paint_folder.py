@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Sequence
+from collections.abc import Mapping
 from pathlib import Path
 
 import numpy as np
@@ -78,7 +78,7 @@ class PaintFolder(Sidecar):
         digest = self.images.add(encoded(image.pixels)[0])
         return [item_of(Layer(name=shown(path.stem)[:200], image=digest, frame=self._meta.start, corners=corners))]
 
-    def write(self, before: Sequence[Item], after: Sequence[Item]) -> str:
+    def write(self, before: Mapping[str, Item], after: Mapping[str, Item]) -> str:
         """Write new images and then the list. Images that people have put there stay."""
         entry = self._source("layers")
         folder = self._path_of(entry)
@@ -86,11 +86,11 @@ class PaintFolder(Sidecar):
             raise InputError(f"there are {len(after)} layers of paint", f"up to {MAX_LAYERS} can be saved")
         others = Beside(folder.parent, set(names_in(folder.parent)) - {folder.name})
         covered = others.of(folder.stem, entry.path.name).get("propagate")
-        used = {item["image"] for item in after}
+        used = {item["image"] for item in after.values()}
         for digest in used - self._files.keys():
             atomic.write_bytes(folder / f"{digest}.png", self.images[digest])
             self._files[digest] = f"{digest}.png"
-        layers = [layer_of(item | {"image": self._files[item["image"]]}) for item in after]
+        layers = [layer_of(item | {"image": self._files[item["image"]]}) for item in after.values()]
         if layers or self._single_image_items(covered):  # which would come back
             atomic.write_json(folder / LAYERS, {"layers": [one.model_dump(exclude_none=True) for one in layers]})
         else:

@@ -3,25 +3,22 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import hashlib
 import logging
-import os
 import shutil
 from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 from everypoint.base.artifacts import atomic
-from everypoint.data.video.cache import recall
 from everypoint.data.video.paths import bytes_of
 from everypoint.errors import EverypointError, ResourceError
-from everypoint.interfaces.viewer.document.items import Item, content
+from everypoint.interfaces.viewer.document.items import Pair, content
+from everypoint.interfaces.viewer.document.owner import OWNER, Claim
 
 CHANGES = "changes.json"
 ORIGIN = "origin.json"
-SOURCE = "source.json"
-
-Pair = tuple[Item | None, Item | None]  # as it is saved, and as it is in the page
 
 logger = logging.getLogger(__name__)
 
@@ -35,13 +32,6 @@ class Origin(NamedTuple):
     frames: int
 
 
-class Source(NamedTuple):
-    """What recognises the video of some changes after it has been moved."""
-
-    path: str
-    signature: str  # a digest of the names and sizes of its files, and of the frames in use
-
-
 class Images(dict[str, bytes]):
     """The image files of paint, by digest."""
 
@@ -53,7 +43,10 @@ class Images(dict[str, bytes]):
 
 
 class Recovery:
-    """Stores one video's unsaved changes in ``folder``, if set. ``former`` are those of an earlier release."""
+    """Stores one video's unsaved changes in ``folder``, if set.
+
+    ``former`` are those of an earlier release, and ``claim`` finds the changes that other folders have of the video.
+    """
 
     def __init__(
         self,
@@ -61,9 +54,9 @@ class Recovery:
         images: Images,
         former: Sequence[Pair] = (),
         origin: Origin | None = None,
-        source: Source | None = None,
+        claim: Claim | None = None,
     ) -> None:
-        self._source = source
+        self._claim = claim
         self._folder = folder
         self._origin = origin
         self._images = images
@@ -73,43 +66,40 @@ class Recovery:
         self.works = folder is not None
 
     def read(self) -> list[Pair]:
-        """The changes that were kept last. Their images are loaded too."""
+        """The changes that were kept last, also under other paths of the video. Their images are loaded too."""
         if self._folder is None:
             return []
-        if not self._folder.exists():
-            self._take_over(self._folder)
-        if not (self._folder / CHANGES).is_file():
-            pairs = list(self._former)
-            self._migrated = bool(pairs)
-            return pairs
+        others = [path.parent for path in sorted(self._folder.parent.glob(f"*/{CHANGES}"))]
+        others = [folder for folder in others if folder != self._folder and self._claim and self._claim.covers(folder)]
+        found = {folder: pairs for folder in (self._folder, *others) if (pairs := self._load(folder)) is not None}
+        if not found:
+            self._migrated = bool(self._former)
+            return list(self._former)
+        pairs = [pair for own in found.values() for pair in own]
+        self._written = found.pop(self._folder, [])
+        if found and self._claim:
+            self._claim = functools.reduce(Claim.joined_with, found, self._claim)
+            self._store(self._folder, pairs)
+            for folder in found if self.works else ():
+                shutil.rmtree(folder, ignore_errors=True)
+        return pairs
+
+    def _load(self, folder: Path) -> list[Pair] | None:
+        """The changes in a folder; None if it has none, or if they are damaged."""
+        if not (folder / CHANGES).is_file():
+            return None
         try:
-            kept = atomic.read_json(self._folder / CHANGES)
-            for path in self._folder.glob("*.image"):
+            kept = atomic.read_json(folder / CHANGES)
+            for path in folder.glob("*.image"):
                 self._images.add(bytes_of(path))
         except EverypointError as error:
             logger.warning("unsaved work cannot be recovered: %s", error)
-            return []
-        self._migrated = kept["migrated"]
-        self._written = [(saved, item) for saved, item in kept["changes"]]
-        return list(self._written)
-
-    def _take_over(self, folder: Path) -> None:
-        """Take the changes that were made before the video was moved. Those of the original of a copy stay with it."""
-        for path in folder.parent.glob(f"*/{SOURCE}"):
-            former = recall(path, Source)
-            if (
-                former
-                and self._source
-                and former.signature == self._source.signature
-                and not os.path.exists(former.path)
-            ):
-                with contextlib.suppress(ResourceError, OSError):  # another viewer may just have taken them
-                    path.parent.rename(folder)
-                    self._describe(folder)
-                return
+            return None
+        self._migrated |= kept["migrated"]
+        return [(saved, item) for saved, item in kept["changes"]]
 
     def _describe(self, folder: Path) -> None:
-        for name, value in (ORIGIN, self._origin), (SOURCE, self._source):
+        for name, value in (ORIGIN, self._origin), (OWNER, self._claim and self._claim.owner):
             if value:
                 atomic.write_json(folder / name, value)
 
@@ -129,10 +119,12 @@ class Recovery:
 
     def write(self, pairs: Sequence[Pair]) -> None:
         """Store the unsaved changes. A failure only clears ``works``, so that the page warns before it closes."""
-        if self._folder is None or pairs == self._written:
-            return
+        if self._folder is not None and pairs != self._written:
+            self._store(self._folder, pairs)
+
+    def _store(self, folder: Path, pairs: Sequence[Pair]) -> None:
         try:
-            self._replace(self._folder, pairs)
+            self._replace(folder, pairs)
         except (ResourceError, OSError) as error:
             if self.works:
                 logger.warning("unsaved work cannot be cached: %s", error)
@@ -149,7 +141,7 @@ class Recovery:
         present = set(folder.glob("*.image"))
         for path in needed - present:
             atomic.write_bytes(path, self._images[path.stem])
-        if not (folder / SOURCE).exists():
+        if not (folder / OWNER).exists():
             self._describe(folder)
         atomic.write_json(folder / CHANGES, {"changes": pairs, "migrated": self._migrated})
         for path in present - needed:

@@ -36,7 +36,7 @@ export class Actions {
     else if (this.app.tool === "point") this.add([{ places: [this.place(x, y)] }]);
   };
 
-  // Wait for a click on the picture: [x, y]; "skip"; or null after Escape.
+  // Wait for a click on the picture: [x, y], or null after Escape. If it is optional, also "skip", "undo" or "redo".
   clicked(text, more = {}) {
     const { app } = this;
     app.asked?.done(null);
@@ -103,17 +103,30 @@ export class Actions {
 
   // Go to where a label helps the most points, among the user's points and the chosen tracks. From there, go to the next best frame.
   doubt = async () => {
-    const { app } = this;
+    const { app, app: { t, points } } = this;
+    if (this.doubting) return;
     const sent = app.study.sent([...app.marked]);
-    const proposed = sent.points.length ? await (await post(app.address("/uncertain"), sent)).json() : [];
-    const next = proposed[(proposed.findIndex(({ t }) => t === app.t) + 1) % proposed.length];
+    this.doubting = sent.points.length && app.document.during(async () => (await post(app.address("/uncertain"), sent)).json());
+    $("doubt").ariaBusy = "true";
+    let proposed;
+    try {
+      proposed = await this.doubting || [];
+    } finally {
+      this.doubting = $("doubt").ariaBusy = null;
+    }
+    if (app.points !== points) return; // another video was opened
+    if (app.t !== t && !app.playing) {
+      app.say("You have gone to another frame meanwhile. Press N again.");
+      return;
+    }
+    const next = proposed[(proposed.findIndex((other) => other.t === t) + 1) % proposed.length];
     const found = next && app.find(app.points.find(next.name)?.id ?? next.name);
     if (!found) {
       app.say("No frame has low confidence.");
       return;
     }
-    const [x, y] = placeOf(found.tracks, found.n, next.t);
-    app.camera.move(x - app.camera.x, y - app.camera.y);
+    app.camera.centre(...placeOf(found.tracks, found.n, next.t));
+    app.camera.move(0, 0);
     app.play(false);
     app.show(next.t);
     this.choose(found.id, false, app.preset);
@@ -148,10 +161,11 @@ export class Actions {
   // Show or hide the pseudo-depth of the models. If none of them has a panel, the first gets one.
   depth = async () => {
     const { app } = this;
-    const { models } = app.about;
-    if (!models.length) return;
+    const { depths = [] } = app.about;
+    if (!depths.length) return;
     app.showDepth(!app.depth);
-    if (app.depth && !app.shown.some((name) => models.includes(name))) await app.showPresets([...app.shown, models[0]]);
+    if (app.depth && !app.shown.some((name) => depths.includes(name))) await app.showPresets([...app.shown, depths[0]]);
+    app.remember();
   };
 
   // Colour every pixel of this frame, and show where these pixels are in the others.
@@ -191,9 +205,15 @@ export class Actions {
     const { app } = this;
     if (app.about.notice) throw new Error(app.about.notice);
     if ($("save").disabled) return;
+    const { about } = app;
+    if (about.outside && !about.confirmed) {
+      $("outside-dialog").querySelector("code").textContent = about.folder;
+      about.confirmed = await this.ask($("outside-dialog")) === "save";
+      if (!about.confirmed || app.about !== about) return;
+    }
     const templates = templatesOf(app.points.list);
     const keeping = templates.length && post(app.address("/templates"), Object.fromEntries(templates));
-    const [{ saved, notes }] = await Promise.all([app.document.command("save"), keeping]);
+    const [{ saved, notes }] = await Promise.all([app.document.command("save", { outside: Boolean(about.confirmed) }), keeping]);
     const { list, grid, hasGrid } = app.points;
     const warning = list.length && grid.size && !hasGrid ? [`The next run tracks only your points, instead of the grid of ${grid.size}.`] : [];
     app.say([saved.length ? `Saved in ${saved.join(" and ")}` : "Saved", ...warning, ...notes].join("\n"));
@@ -238,7 +258,7 @@ export class Actions {
   zoom(factor) {
     const { app } = this;
     const found = app.find([...app.marked][0]);
-    if (found && factor > 1) [app.camera.x, app.camera.y] = placeOf(found.tracks, found.n, app.t);
+    if (found && factor > 1) app.camera.centre(...placeOf(found.tracks, found.n, app.t));
     app.camera.zoomAt(app.panels[0].canvas, factor);
     app.draw();
   }
@@ -255,9 +275,15 @@ export class Actions {
     app.update();
   };
 
-  undo = () => this.app.document.command("undo");
+  undo = () => this.revise("undo");
 
-  redo = () => this.app.document.command("redo");
+  redo = () => this.revise("redo");
+
+  // Body decides itself what undo and redo mean while it waits for a click.
+  revise(command) {
+    const { asked, document } = this.app;
+    return asked?.optional ? asked.done(command) : document.command(command);
+  }
 
   key(event) {
     const { app } = this;

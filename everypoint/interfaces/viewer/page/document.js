@@ -70,8 +70,8 @@ export class Document {
     this.shown = this.gather();
   }
 
-  // "undo", "redo" or "save".
-  command = (command) => this.exchange({ command });
+  // "undo", "redo" or "save", with further fields of the request.
+  command = (command, more = {}) => this.exchange({ command, ...more });
 
   // Ask for news now.
   poll = () => {

@@ -20,7 +20,7 @@ const group = (label, kind, formats) => {
 export class Exports {
   constructor(app, ask) {
     Object.assign(this, { app, ask, last: {} }); // the format by tool
-    $("format").addEventListener("change", () => this.offer());
+    $("format").addEventListener("change", () => this.offer($("which").selectedOptions[0]?.text));
   }
 
   // The tool that the chosen format belongs to.
@@ -43,24 +43,39 @@ export class Exports {
     $("format").value = this.last[tool] ?? first[tool];
   }
 
-  // Offer what the chosen format can hold.
-  offer() {
+  // Offer what the chosen format can hold. picked: the text of the content that stays chosen if it can.
+  offer(picked = null) {
     const { app } = this;
     const part = app.listed.find(({ kind }) => kind === this.tool);
     $("project").disabled = $("project").parentElement.hidden = $("format").value !== LABELS;
     const each = part?.exportable.map(({ key, name }) => new Option(name, key));
     $("which").replaceChildren(...(!part ? this.tracks() : each.length > 1 ? [new Option(`all that are shown (${each.length})`, "all"), ...each] : each));
+    const same = [...$("which").options].find(({ text }) => text === picked);
+    if (same) same.selected = true;
     app.draw();
   }
 
   tracks() {
     const { app } = this;
-    const own = app.points.list.length ? [new Option(`my points (${app.points.list.length})${app.by()}`, "")] : [];
+    const own = app.points.list.length ? [new Option(`my points (${app.points.list.length})${this.by()}`, "")] : [];
     const kind = $("format").value;
     const groups = [...new Set(app.points.list.map((point) => point.group).filter(Boolean))].map((name) => Object.assign(new Option(`the group ${name}`, ""), { group: name }));
     if (kind === "stmap") return [new Option(`every pixel of frame ${app.number()}${app.by()}`)];
     if (app.study.plane && OF_A_SURFACE.test(kind)) return [new Option("the surface", "")];
-    return [...own, ...groups, ...app.about.presets.map(({ name }) => new Option(`all tracks of ${name}`, name))];
+    return [...own, ...groups, ...this.presets().map((name) => new Option(`all tracks of ${name}`, name))];
+  }
+
+  // Whose tracks of the user's points are on the screen, as the end of a text. The run's come from their preset.
+  by() {
+    const { app } = this;
+    const names = new Set(app.study.sent([]).points.map(({ source, model }) => source?.[0] ?? model ?? app.about.tracker));
+    return app.about.presets.length || app.by() ? `, by ${[...names].sort().join(" and ")}` : "";
+  }
+
+  // That of the panel that was clicked last, then the other shown ones, then the rest.
+  presets() {
+    const { under, shown, about } = this.app;
+    return [...new Set([under, ...shown, ...about.presets.map(({ name }) => name)])].filter(Boolean);
   }
 
   // The address and the body of the request for what is chosen.

@@ -1,6 +1,6 @@
-// The buttons and keys that label the chosen point in the frame on screen.
+// The buttons and keys that label the chosen points in the frame on screen.
 
-import { labelAt, rangeOf, reachOf, withOcclusion, withVisible } from "./labels.js";
+import { labelAt, rangeOf, reachOf, withOcclusion, withoutLabel, withVisible } from "./labels.js";
 import { placeOf } from "./player.js";
 import { same } from "./points.js";
 
@@ -48,7 +48,10 @@ export class Labelling {
   // Mark the point as occluded as far as its next visible label, or in this frame alone. The same key again takes that back.
   hide(alone = false) {
     const { app, app: { t }, found, last } = this;
-    if (!found) return;
+    if (!found) {
+      this.labelAll("occluded", (_, labels) => labels[0].t !== t && withOcclusion(labels, alone ? [t, t] : reachOf(labels, t, app.frames.count)), "this is the query frame");
+      return;
+    }
     const before = this.labelsOf(found);
     if (before[0].t === t) throw new Error("This is the query frame of the track. Go to another frame, or remove the point.");
     if (last && same(last.press, [found.id, t, alone]) && same(last.after, before)) {
@@ -68,19 +71,41 @@ export class Labelling {
   // Label the point as visible where it is shown. If that is outside the frame, the next click places it.
   confirm = async () => {
     const { app, found } = this;
-    if (!found) return;
+    if (!found) {
+      this.labelAll("visible", ({ tracks, n }, labels) => {
+        const [x, y] = placeOf(tracks, n, app.t);
+        return app.camera.contains(x, y) && withVisible(labels, this.actions.place(x, y), app.frames.count);
+      }, "not shown in this frame");
+      return;
+    }
     const [x, y] = placeOf(found.tracks, found.n, app.t);
     const xy = app.camera.contains(x, y) ? [x, y] : await this.actions.clicked(`Click where ${app.name(found.id)} is.`);
     const now = app.find(found.id); // it may have been edited meanwhile
     if (now && xy) this.put(now, ...xy);
   };
 
-  // Delete the label that decides this frame. The query stays.
-  unlabel = () => {
-    const labels = this.labelsOf(this.found);
-    const gone = labelAt(labels, this.app.t);
-    this.set(this.found, labels.filter((label, k) => !k || label !== gone));
-  };
+  // Give each of several chosen tracks the labels how(track, labels), in one edit. Where that is false, tell the reason.
+  labelAll(kind, how, reason) {
+    const { app } = this;
+    const chosen = [...app.marked].map(app.find).filter(Boolean);
+    if (!chosen.length) throw new Error(app.asked ? "A click is still awaited. Esc ends that." : `Select a point first, to label it as ${kind}.`);
+    const [ids, left] = [[], []];
+    app.points.together(() => {
+      for (const found of chosen) {
+        const before = this.labelsOf(found);
+        const after = how(found, before);
+        if (!after) left.push(app.name(found.id));
+        if (after && after !== before) this.set(found, after);
+        ids.push(...(after && after !== before ? app.marked : [found.id]));
+      }
+      app.marked = new Set(ids);
+    });
+    const exceptions = left.length ? ` Not ${left.slice(0, 3).join(", ")}${left.length > 3 ? " and others" : ""}: ${reason}.` : "";
+    app.say(`Labelled ${chosen.length - left.length} of ${chosen.length} points as ${kind}.${exceptions}`, left.length > 0);
+  }
+
+  // Delete the label that decides this frame.
+  unlabel = () => this.set(this.found, withoutLabel(this.labelsOf(this.found), this.app.t));
 
   // Offer what can be done. That depends on the labels, and not on what the tracker shows.
   draw() {

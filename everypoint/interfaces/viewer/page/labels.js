@@ -24,11 +24,13 @@ const withRange = (labels, [first, until]) => {
   return t > until ? labels : [...labels, { t, x: null, y: null, visible: false, until }];
 };
 
-// The labels with a range marked as occluded; the same list if it already is. A visible label in it keeps its position.
+// The labels with a range marked as occluded; the same list if it already is. A label in its first frame becomes the
+// occlusion, and a visible one keeps its position.
 export const withOcclusion = (labels, [first, last]) => {
   const frames = Array.from({ length: last + 1 - first }, (_, k) => first + k);
   if (frames.every((t) => labelAt(labels, t)?.visible === false)) return labels;
   const hidden = labels.map((label) => (label.visible && label.t >= first && label.t <= last ? { ...label, visible: false, until: label.t } : label));
+  if (hidden.some(({ t }) => t === first)) return hidden.map((label) => (label.t === first ? { ...label, until: Math.max(last, label.until ?? last) } : label));
   return withRange(hidden, [first, last]);
 };
 
@@ -40,16 +42,17 @@ const withClosedEnds = (labels) => {
   return open.length ? withRange(labels.filter((label) => !open.includes(label)), [0, Math.max(...open.map(({ t }) => t))]) : labels;
 };
 
-// The range that remains of an occlusion when its frame t gets a visible label; it may be empty. If t is its first or
-// last frame, it normally loses only that frame. If it reaches away from the query to the next visible label or the
-// video's end, it keeps only the side of t towards the query. Otherwise it stays whole, and the label overrides it at t.
+// The range that remains of an occlusion when its frame t gets a visible label; it may be empty. If it reaches away from
+// the query to the next visible label or the video's end, it keeps only the side of t towards the query. Otherwise it
+// loses t if that is its first or last frame, or else stays whole, and the label overrides it at t.
 // An occlusion before the query also reaches that far if each frame of the gap before it has a label of its own.
 const remainder = (labels, occlusion, t, count) => {
   const [first, last] = rangeOf(occlusion);
   const [from, to] = reachOf(labels, t, count);
-  const leadsBack = t < labels[0].t && t < last && labels.filter((label) => label.t >= from && label.t < first).length === first - from;
+  const leadsBack = t < labels[0].t && labels.filter((label) => label.t >= from && label.t < first).length === first - from;
+  if (t > labels[0].t && last === to) return [first, t - 1];
   if (t === first || leadsBack) return [t + 1, last];
-  return t === last || (t > labels[0].t && last === to) ? [first, t - 1] : [first, last];
+  return t === last ? [first, t - 1] : [first, last];
 };
 
 // The labels with a visible one, which replaces that of its frame.
@@ -61,6 +64,12 @@ export const withVisible = (all, place, count) => {
   const others = [...labels.filter((label) => !covering.includes(label)), place];
   return covering.reduce((list, occlusion) => {
     const [first, until] = remainder(labels, occlusion, t, count);
-    return first === occlusion.t ? [...list, { ...occlusion, until }] : withRange(list, [first, until]);
+    return first === occlusion.t && first <= until ? [...list, { ...occlusion, until }] : withRange(list, [first, until]);
   }, others);
+};
+
+// The labels without the visible one of frame t, or else without all occlusions that cover it. The query stays.
+export const withoutLabel = (labels, t) => {
+  const { visible } = labelAt(labels, t);
+  return labels.filter((label, k) => !k || label.visible !== visible || !covers(label, t));
 };

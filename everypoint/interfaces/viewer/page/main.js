@@ -223,6 +223,7 @@ const app = {
     app.objects.state = state.objects;
     app.paint.state = state.paint;
     tasks.show(state.tasks);
+    app.notice("unsaved-files", state.missing?.join("\n"));
     if (![null, app.followed].includes(state.objects.followed)) { // occluded points stay with their objects
       app.followed = state.objects.followed;
       points.outdate();
@@ -245,6 +246,8 @@ const app = {
 
   keep: () => videos.keep(),
 
+  remember: () => videos.remember(),
+
   renameRow: () => rows.listed.rename(app.part, app.part.chosen),
 
   // Call this when more is known of their tracks.
@@ -263,12 +266,12 @@ const app = {
     $("busy").querySelector("p").textContent = text;
   },
 
-  // The track of an id: that of the user, or of the preset in which it was chosen, or of the first that has it.
+  // The track of an id: that of the user, or of the preset in which it was chosen, or else of the panel that was clicked last.
   find: (id) => app.findIn(app.own, id),
 
   // The same with the user's tracks of one panel.
   findIn(own, id) {
-    const presets = app.replaced.has(id) ? [] : app.shown.toSorted((a, b) => (b === app.preset) - (a === app.preset));
+    const presets = app.replaced.has(id) ? [] : app.shown.toSorted((a, b) => (b === app.preset) - (a === app.preset) || (b === app.under) - (a === app.under));
     const tracks = [own, ...presets.map((preset) => app.results.get(preset))].find((some) => some?.ids.includes(id));
     return tracks ? { tracks, n: tracks.ids.indexOf(id), id } : null;
   },
@@ -283,6 +286,14 @@ const app = {
     message.hidden = false;
     clearTimeout(app.saying);
     app.saying = setTimeout(() => { message.hidden = true; }, Math.max(bad ? 9000 : 4000, 60 * text.length));
+  },
+
+  // Show a text over the picture until people close it, or until it changes.
+  notice(id, text = "") {
+    const { firstChild } = $(id);
+    if (firstChild.textContent === text) return;
+    firstChild.textContent = text;
+    $(id).hidden = !text;
   },
 
   failed: (error) => app.say(error.message, !error.stopped),

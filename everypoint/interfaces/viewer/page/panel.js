@@ -39,6 +39,11 @@ export class Camera {
     return x >= 0 && x <= this.width && y >= 0 && y <= this.height;
   }
 
+  // Put the middle on a position, if that is known. It may then lie too near the edge until the next move.
+  centre(x, y) {
+    if (Number.isFinite(x + y)) Object.assign(this, { x, y });
+  }
+
   // Move the middle, but not so far that the view leaves the frame.
   move(dx, dy) {
     const within = (value, size) => Math.min(Math.max(value, size / 2 / this.zoom), size - size / 2 / this.zoom);
@@ -83,10 +88,10 @@ export class Panel {
     return this.app.dense.get(this.model);
   }
 
-  // The pictures of this preset's pseudo-depth, if it has a model and they are shown.
+  // The pictures of this preset's pseudo-depth, if it has one and they are shown.
   get depths() {
     const { app, preset } = this;
-    if (!app.depth || !app.about.models.includes(preset)) return null;
+    if (!app.depth || !app.about.depths?.includes(preset)) return null;
     const address = app.address(`/results/${encodeURIComponent(preset)}/depth`);
     const refused = (error) => {
       app.showDepth(false);
@@ -119,7 +124,8 @@ export class Panel {
   }
 
   // What is under a position of the canvas: a handle, else a track of the user, else one of the preset.
-  hit(at, touch) {
+  // With among, only the tracks of these ids count.
+  hit(at, touch, among = null) {
     const { app } = this;
     const [x, y] = this.position(at);
     const reach = (touch ? 18 : 9) / app.camera.view(this.canvas).scale;
@@ -128,7 +134,8 @@ export class Panel {
     if (handle) return handle;
     if (app.part) return app.paint.under([x, y]);
     for (const [tracks, without] of [[this.own, undefined], [app.results.get(this.preset), app.undrawn]]) {
-      const n = tracks ? nearest(tracks, app.t, x, y, reach, without) : -1;
+      const skipped = { has: (id) => without?.has(id) || (among && !among.has(id)) };
+      const n = tracks ? nearest(tracks, app.t, x, y, reach, skipped) : -1;
       if (n >= 0) return { tracks, n, id: tracks.ids[n], xy: placeOf(tracks, n, app.t) };
     }
     return null;
@@ -143,9 +150,11 @@ export class Panel {
       this.press = { kind: "pinch" };
       return;
     }
-    const found = event.button === 0 ? this.hit(at, event.pointerType === "touch") : null;
+    const touch = event.pointerType === "touch";
+    const closest = event.button === 0 ? this.hit(at, touch) : null;
+    const found = (closest?.tracks && this.hit(at, touch, this.app.marked)) || closest; // a drag moves a chosen track, a click chooses the closest
     const box = event.button === 0 && (event.shiftKey || this.app.boxing);
-    this.press = { kind: box ? "box" : found?.tracks || found?.move ? "point" : "pan", button: event.button, found, from: at, to: at, moved: false };
+    this.press = { kind: box ? "box" : found?.tracks || found?.move ? "point" : "pan", button: event.button, found, closest, from: at, to: at, moved: false };
     const { press } = this;
     if (event.button === 0) setTimeout(() => this.hold(press), HOLD);
   }
@@ -194,13 +203,13 @@ export class Panel {
     const { press, app } = this;
     this.cancel(event);
     if (!press || press.button !== 0) return;
-    if (app.under !== this.preset) Object.assign(app, { under: this.preset }).update();
+    if (app.under !== this.preset) Object.assign(app, { under: this.preset, preset: this.preset }).update();
     const [from, to] = [this.pixel(press.from), this.pixel(press.to)];
     if (press.found?.press && !press.moved) press.found.press();
     else if (press.found?.move && press.kind === "point") {
       if (press.moved) press.found.move(this.dragged(press));
     } else if (!press.moved) {
-      if (press.found) app.choose(press.found.id, event.ctrlKey || event.metaKey, this.preset);
+      if (press.found) app.choose(press.closest.id, event.ctrlKey || event.metaKey, this.preset);
       else if (this.inside(press.to)) app.click(...to, event.altKey);
     } else if (press.kind === "box") app.grid(from, to);
     else if (press.kind === "point") app.drag(press.found, ...this.dragged(press));

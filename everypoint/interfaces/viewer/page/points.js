@@ -60,6 +60,7 @@ export class Points {
     this.beside = false; // whether presets are shown, and with them the tracks of made points
     this.unseen = []; // names in the file that belong to frames which are not in use
     this.taken = new Set(); // names that new points must not have
+    this.grouping = false; // whether edits are being collected into one
     this.untracked = false; // whether the document has brought places whose tracks nobody has asked for
     this.paths = new WeakMap(); // point -> model -> its track
     this.model = ""; // of the panel that was clicked last: its tracks are listed, measured and exported
@@ -68,8 +69,8 @@ export class Points {
   // The points as items of the document.
   items() {
     return named(this.list).map(({ id: name, ...saved }, k) => {
-      const { id, colour, replaces } = this.list[k];
-      return [PREFIX + id, { kind: "point", name, ...saved, view: { ...!saved.colour && { colour }, ...replaces && { replaces } } }];
+      const { id, colour, replaces, continues } = this.list[k];
+      return [PREFIX + id, { kind: "point", name, ...saved, view: { ...!saved.colour && { colour }, ...replaces && { replaces }, ...continues && { continues } } }];
     });
   }
 
@@ -80,7 +81,7 @@ export class Points {
     this.list = items.map(([, { name, places, group, lines = [], colour, view }]) => {
       const id = ids.get(name);
       const before = old.get(id);
-      const point = { id, name, places, group, lines: lines.map((end) => ids.get(end)).filter(Boolean), replaces: view?.replaces };
+      const point = { id, name, places, group, lines: lines.map((end) => ids.get(end)).filter(Boolean), replaces: view?.replaces, continues: view?.continues };
       point.colour = colour ?? view?.colour ?? (before?.colour.startsWith("#") ? null : before?.colour);
       point.made = this.isMade(point);
       if (same(before?.places, places)) this.paths.set(point, this.pathsOf(before));
@@ -132,7 +133,18 @@ export class Points {
 
   edit(list) {
     this.list = list;
-    this.changed();
+    if (!this.grouping) this.changed();
+  }
+
+  // Make the edits of a function one step for undo.
+  together(edits) {
+    this.grouping = true;
+    try {
+      edits();
+    } finally {
+      this.grouping = false;
+      this.changed();
+    }
   }
 
   // Add points and return their ids. They may have a name, a colour, and the id of a preset's track that they replace and its path.
@@ -185,7 +197,8 @@ export class Points {
 
   // Whether no point has this name, but for the one with this id.
   free(name, id = null) {
-    return !this.unseen.includes(name) && !this.list.some((point) => point.name === name && point.id !== id);
+    const owner = this.find(name) ?? this.list.find(({ continues }) => continues === name && this.unseen.includes(name));
+    return owner ? owner.id === id : !this.unseen.includes(name);
   }
 
   // Give a point another name. Returns false if another point has this name.
@@ -200,6 +213,7 @@ export class Points {
     this.edit(this.list.map((point) => {
       if (!ids.has(point.id)) return point;
       const changed = { ...point, ...how(point) };
+      if (this.unseen.includes(point.name)) changed.continues = point.name; // its rows in other frames get the new name too
       this.taken.add(changed.name);
       this.paths.set(changed, this.pathsOf(point));
       return changed;

@@ -1,7 +1,7 @@
-// Bodies, groups, lines, colours, the scale, curves and the surface: their buttons and dialogs.
+// Groups, lines, colours, the scale, curves and the surface: their buttons and dialogs.
 
-import { partOf, same, templatesOf } from "./points.js";
-import { get } from "./server.js";
+import { Body } from "./body.js";
+import { partOf, same } from "./points.js";
 
 const SHAPES = { // by the number of lengths: how many points, and an example
   1: [2, "30"], 2: [4, "first side; second side"], 5: [4, "four sides in turn; diagonal from the first corner"],
@@ -20,48 +20,14 @@ const number = (text) => {
 export class Tools {
   constructor(app, actions) {
     Object.assign(this, { app, actions, ask: actions.ask });
-    const { body, scale, measure, join, group, plane } = this;
-    this.buttons = { body, scale, smoothing: scale, measure, join, group, plane, skip: () => app.asked?.done("skip") };
+    const { scale, measure, join, group, plane } = this;
+    this.buttons = { body: new Body(app, actions).run, scale, smoothing: scale, measure, join, group, plane, skip: () => app.asked?.done("skip") };
     $("colour").addEventListener("change", ({ target }) => app.points.restyle(app.marked, () => ({ colour: target.value })));
     $("look").addEventListener("change", ({ target }) => {
       app.study.change({ plane: target.value ? { ...app.study.plane, look: target.value } : null });
       target.blur();
     });
   }
-
-  // Ask for the parts of an individual, one after another.
-  body = async () => {
-    const { app, app: { points } } = this;
-    const { template, individual, parts, chain } = $("body-dialog").querySelector("form").elements;
-    const known = new Map([...Object.entries(await get(app.address("/templates"))), ...templatesOf(points.list)]);
-    template.replaceChildren(...[...known.keys()].reverse().map((name) => new Option(name, name)), new Option("new", ""));
-    const missing = (group) => points.unseen.some((name) => name.startsWith(`${group}/`) && !points.find(name));
-    const whole = (name) => points.list.some(({ group }) => group === name) && !missing(name);
-    template.onchange = () => {
-      const base = template.value.replace(/-\d+$/, "") || "animal";
-      individual.value = base;
-      for (let n = 2; whole(individual.value); n += 1) individual.value = `${base}-${n}`;
-      parts.value = (known.get(template.value) ?? []).map(({ id }) => id).join(", ");
-      chain.checked = !template.value;
-    };
-    template.onchange();
-    if (await this.ask($("body-dialog")) !== "go") return;
-    const names = [...new Set(parts.value.split(/[,;]/).map((name) => name.trim()).filter(Boolean))];
-    const [group, ids] = [individual.value.trim(), new Map()];
-    const like = (name) => known.get(template.value)?.find(({ id }) => id === name) ?? {};
-    if (names.every((part) => points.find(`${group}/${part}`))) throw new Error(`${group} has all these parts. Drag them to correct them, or name another individual.`);
-    for (const [k, part] of names.entries()) {
-      const name = `${group}/${part}`;
-      ids.set(part, points.find(name)?.id);
-      if (ids.get(part)) continue; // a name of other frames is that point, which goes on here
-      const xy = await this.actions.clicked(`Click "${part}" of ${group}, in any frame (${k + 1} of ${names.length}).`, { optional: true });
-      if (!xy) return;
-      if (xy === "skip") continue;
-      const joined = (other, j) => (chain.checked && j === k - 1) || like(part).lines?.includes(other) || like(other).lines?.includes(part);
-      const [lines, { colour }] = [names.filter(joined).map((other) => ids.get(other)).filter(Boolean), like(part)];
-      ids.set(part, points.add([{ name, group, lines, ...colour && { colour }, places: [this.actions.place(...xy)] }])[0]);
-    }
-  };
 
   scale = async () => {
     const { study } = this.app;

@@ -26,7 +26,8 @@ function borrowedBy(preset, tracker) {
 export class Videos {
   // cleared() is called before another video is shown.
   constructor(app, cleared) {
-    Object.assign(this, { app, cleared, opening: 0, pending: null, kept: null, compared: [] });
+    Object.assign(this, { app, cleared, opening: 0, pending: null, kept: null, compared: history.state?.compared ?? [] });
+    app.depth = history.state?.depth ?? false;
     this.opened = new Map(); // number of a video -> what it needs to be shown again as it was
     addEventListener("pagehide", () => this.flush({ keepalive: true }));
     addEventListener("beforeunload", (event) => { if (this.unsafe) event.preventDefault(); });
@@ -111,13 +112,15 @@ export class Videos {
     document.body.classList.remove("empty");
     $("frame").max = last;
     $("panels").style.setProperty("--aspect", about.aspect ?? 1);
-    $("depth").hidden = !about.models.length;
+    $("depth").hidden = !about.depths?.length;
     $("mask").hidden = !about.mask;
     $("offline").hidden = true;
-    for (const [id, text] of [["missing", about.notice], ["elsewhere", saved.elsewhere?.join("\n")]]) {
-      $(id).hidden = !text;
-      $(id).firstChild.textContent = text;
+    for (const [id, text] of [["missing", about.notice], ["damaged", about.problems?.join("\n")], ["elsewhere", saved.elsewhere?.join("\n")]]) {
+      app.notice(id);
+      app.notice(id, text);
     }
+    $("where").textContent = about.file ? `Save writes to ${about.folder ?? about.file}${about.outside ? ", outside the opened project" : ""}` : "Nothing can be saved for this video";
+    $("where").classList.toggle("warn", Boolean(about.outside));
     $("save").title = about.file ? "Save points, objects and paint beside the video (Ctrl+S)" : about.notice || "Nothing can be saved beside this video";
     this.listPresets();
     if ([...$("format").options].some(({ value }) => value === saved.export?.kind)) $("format").value = saved.export.kind;
@@ -128,7 +131,8 @@ export class Videos {
     const preset = about.presets.find(({ name }) => name === about.tracker) ?? about.presets[0];
     const compared = this.compared.filter((name) => about.presets.some((other) => other.name === name));
     const shown = compared.length || !preset ? compared : [preset.name];
-    app.showDepth(app.depth && shown.some(app.modelOf));
+    app.showDepth(app.depth && shown.some((name) => about.depths?.includes(name)));
+    this.remember();
     await this.showPresets(shown);
     if (!this.opened.has(number) && !preset) this.carry(points).catch(app.failed);
   }
@@ -223,7 +227,13 @@ export class Videos {
   // Show the presets that people have chosen, also in the videos that they open next.
   compare(names) {
     this.compared = names;
+    this.remember();
     return this.showPresets(names);
+  }
+
+  // Let this tab keep the comparison over a reload.
+  remember() {
+    history.replaceState({ compared: this.compared, depth: this.app.depth }, "");
   }
 
   async showPresets(names) {
@@ -244,12 +254,29 @@ export class Videos {
     app.fill().catch(app.failed);
     const number = app.video;
     for (const preset of presets.filter((name) => !app.results.has(name))) {
-      const tracks = readTracks(await get(app.address(`/results/${encodeURIComponent(preset)}`)));
+      const data = await get(app.address(`/results/${encodeURIComponent(preset)}`)).catch((error) => error);
       if (app.video !== number) return;
+      if (data instanceof Error) {
+        await this.withdraw(preset, data);
+        return;
+      }
+      const tracks = readTracks(data);
       app.results.set(preset, tracks);
       app.points.register(tracks);
       app.update();
     }
+  }
+
+  // Show the other presets in the place of one whose tracks cannot be read.
+  withdraw(preset, error) {
+    const { app, app: { about } } = this;
+    if (error.unreached || error.unknown) throw error;
+    about.presets = about.presets.filter(({ name }) => name !== preset);
+    about.problems = [...about.problems ?? [], `${preset} is not shown: ${error.message}`];
+    app.notice("damaged", about.problems.join("\n"));
+    this.listPresets();
+    const others = app.shown.filter((name) => name !== preset);
+    return this.showPresets(others.length ? others : about.presets.slice(0, 1).map(({ name }) => name));
   }
 
   listPresets() {

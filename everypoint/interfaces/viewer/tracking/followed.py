@@ -137,6 +137,7 @@ class Followed:
         """Wait until the drafts have nothing left to do near the frame on screen."""
         self._drafts.ask(points)
         while not self._drafts.resting and not self._closed:
+            report()
             with self.board.changed:
                 self.board.changed.wait(CHECK_SECONDS)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import io
 import re
+import shutil
 from dataclasses import replace
 
 import numpy as np
@@ -21,6 +22,7 @@ from everypoint.base.artifacts.stored_tracks import load_tracks, save_tracks
 from everypoint.config.sections import ReportOptions
 from tests.browser import browser
 from tests.unit.applications.report.made import meta, metrics, player_files, tracks_of
+from tests.unit.data.video.clips import encode
 
 
 def test_positions_are_rounded_by_a_fraction_of_a_pixel():
@@ -166,3 +168,39 @@ def test_on_a_phone_players_are_drawn_before_they_are_seen_and_no_number_is_cut(
             == []
         )
         expect(page.locator(".tiles")).to_contain_text("80.0 %accuracy (average Jaccard)")
+
+
+@pytest.mark.slow_repeats
+@pytest.mark.parametrize("damaged", ["tracks", "frames"])
+def test_a_damaged_file_is_named_and_hides_only_itself(tmp_path, damaged):
+    frames, tracks = player_files(tmp_path)
+    other = shutil.copy(tracks, tmp_path / "other.npz")
+    file = other if damaged == "tracks" else frames
+    file.write_bytes(file.read_bytes()[:200])
+    video = VideoReport(
+        "clip", meta(), {"a": PresetReport(tracks=other), "b": PresetReport(tracks=tracks)}, frames=frames
+    )
+    write_report(tmp_path / "report.html", tmp_path / "metrics.csv", [video], ReportOptions(), software_used({}))
+    page = (tmp_path / "report.html").read_text()
+    assert re.search(f"Warning.*{file.name}", page)
+    assert ('data-preset="b"' in page) == (damaged == "tracks")
+
+
+@pytest.mark.slow
+def test_the_files_of_objects_are_linked_and_videos_that_a_copy_lacks_are_named(tmp_path):
+    frames, tracks = player_files(tmp_path)
+    (tmp_path / "objects/masks").mkdir(parents=True)
+    (tmp_path / "objects/objects.csv").touch()
+    for name in ("overlay.mp4", "trails.mp4", "objects/masks/video.mp4"):
+        encode(tmp_path / name, np.load(frames), "-c:v", "libx264", "-pix_fmt", "yuv420p")
+    made = PresetReport(tracks=tracks, overlay=tmp_path / "overlay.mp4", trails=tmp_path / "trails.mp4")
+    video = VideoReport("clip", meta(), {"quick": made}, frames=frames, objects=tmp_path / "objects/masks/video.mp4")
+    write_report(tmp_path / "report.html", tmp_path / "metrics.csv", [video], ReportOptions(), software_used({}))
+    (tmp_path / "overlay.mp4").unlink()
+    with browser() as chromium:
+        page = chromium.new_page()
+        page.goto((tmp_path / "report.html").as_uri())
+        expect(page.locator(".alert")).to_have_text(
+            "These videos are missing beside this page, or damaged: overlay.mp4."
+        )
+        expect(page.locator(".numbers a")).to_have_text(["objects.csv", "masks", "tracks.npz", "trails.mp4"])

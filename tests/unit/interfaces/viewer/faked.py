@@ -16,7 +16,7 @@ from starlette.routing import Route
 from everypoint.applications.report.player import packed
 from everypoint.errors import InputError
 from everypoint.interfaces.viewer.document.document import Document
-from everypoint.interfaces.viewer.document.items import checked_point
+from everypoint.interfaces.viewer.document.items import checked_point, content
 from everypoint.interfaces.viewer.document.recovery import Images, Recovery
 from everypoint.interfaces.viewer.server import FILES
 from everypoint.interfaces.viewer.tasks import Tasks
@@ -52,6 +52,7 @@ class Faked:
         self._final: list[tuple[int, int]] = []
         self._news, self._closed = threading.Condition(), False
 
+    is_behind = False
     checked = staticmethod(checked_point)  # it is the document's file of points, too
 
     def stamp(self) -> bool:
@@ -63,7 +64,7 @@ class Faked:
         return self.saved
 
     def write(self, _, after) -> str:
-        self.saved = after
+        self.saved = list(map(content, after.values()))
         return "clip.queries.csv"
 
     def finish(self, first: int, last: int) -> None:

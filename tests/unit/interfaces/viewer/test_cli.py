@@ -16,6 +16,7 @@ from pathlib import Path
 import pytest
 
 from everypoint.__main__ import main
+from everypoint.data.video.sources.recorded import RecordedSource, write_sources
 from everypoint.interfaces.viewer import cli
 from tests.shared import ROOT
 from tests.unit.interfaces.viewer import made
@@ -102,3 +103,15 @@ def test_a_choice_of_frames_and_an_ambiguous_project_get_advice(view, tmp_path, 
     shutil.copytree("project/results", "project/earlier")
     assert view("project") == []
     assert re.search("name one of them: earlier.* results", capsys.readouterr().err)
+
+
+def test_a_project_with_videos_at_its_top_opens_its_results_and_then_the_untracked_videos(view, tmp_path, monkeypatch):
+    (project := tmp_path / "flat").mkdir()
+    for name in ("new.mp4", "old.mp4"):
+        (project / name).write_bytes(b"a video")
+    monkeypatch.chdir(project)
+    assert view(".") == [None, None]
+    made.make_results(project / "results", "old")
+    write_sources(project / "results", {"old": RecordedSource.of([project / "old.mp4"], "")})
+    assert view(".") == ["flat/results/old", None]
+    assert view("old.mp4") == [None]

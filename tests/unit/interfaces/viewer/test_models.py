@@ -48,8 +48,9 @@ def test_the_server_answers_each_point_by_its_own_tracker(results):
     assert re.search(r"\b10\.0+,31\.0+\b", table)
     client.post("0/export", json={"kind": "csv", "preset": None, "points": points}).raise_for_status()
     assert "clip', 'cadex-fast')" in client.post("0/python", json={"points": points}).text
-    picture = cv2.imdecode(np.frombuffer(client.get("0/results/cadex-fast/depth/3.png").content, np.uint8), 0)
-    assert picture[:, :20].min() > 200 > 50 > picture[:, 44:].max()
+    picture = cv2.imdecode(np.frombuffer(client.get("0/results/cadex-fast/depth/3.png").content, np.uint8), 1)
+    red = picture[..., 2]  # near is red, and far is blue
+    assert red[:, :20].min() > 200 > 50 >= red[:, 44:].max()
     assert "has no model of quick" in client.get("0/results/quick/depth/3.png").json()["error"]
     assert client.get("0/results/cadex-fast/depth/12.png").status_code == 404
 

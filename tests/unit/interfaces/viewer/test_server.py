@@ -334,7 +334,7 @@ def test_every_format_is_exported(results, kind):
     answer = client(results).post("videos/0/export", json={"kind": kind, "preset": None, "points": [POINT]})
     name = urllib.parse.unquote(answer.headers["X-File-Name"])
     if FORMATS[kind].per_track:
-        assert name == f"clip-{kind}.zip"
+        assert name == f"clip-quick-{kind}.zip"
         assert zipfile.ZipFile(io.BytesIO(answer.content)).namelist() == ["track-nose.txt"]
     else:
         assert name.endswith(FORMATS[kind].suffix)

@@ -10,12 +10,14 @@ import pytest
 from playwright.sync_api import expect
 
 import everypoint
+from everypoint.data.marks.mark import Mark
+from everypoint.data.marks.reading import read_marks
 from everypoint.data.video.sources.discover import only_entry
 from everypoint.data.video.sources.recorded import RecordedSource, write_sources
 from everypoint.interfaces.viewer.tools import objects as object_tool
 from everypoint.interfaces.viewer.videos import find_videos
 from everypoint.pipeline.stages import frames, objects
-from tests.browser import until
+from tests.browser import reload, until
 from tests.stages import call
 from tests.unit.applications.segmentation.made import ByColour, car, saved, scene
 from tests.unit.data.video.sources.test_recorded import write_absolute
@@ -23,7 +25,7 @@ from tests.unit.interfaces.viewer import made, test_page
 from tests.unit.interfaces.viewer.test_page import at
 from tests.unit.interfaces.viewer.test_page_study import download
 from tests.unit.interfaces.viewer.test_page_tracks import colour
-from tests.unit.interfaces.viewer.test_server import POINT, client, item_of, put, state_of
+from tests.unit.interfaces.viewer.test_server import POINT, client, idle, item_of, put, state_of
 from tests.workflow.conftest import add_mp4
 
 pytestmark = pytest.mark.slow
@@ -171,3 +173,44 @@ def test_unsaved_work_follows_a_move_but_not_a_copy(project, tmp_path):
     assert "nose" not in names(shutil.copytree(project, tmp_path / "copy"))
     assert "nose" in names(project.rename(tmp_path / "moved"))
     assert find_videos(tmp_path / "moved" / "results")[0].entry.path == tmp_path / "moved" / "clip"
+
+
+@pytest.mark.parametrize("comes_with_files", [False, True])
+def test_objects_and_unsaved_points_stay_when_the_video_arrives(visit, project, tmp_path, comes_with_files):
+    (away := tmp_path / "away").mkdir()
+    for path in project.glob("clip*"):
+        path.rename(away / path.name)
+    page = visit(project / "results")
+    page.click("#missing button")
+    page.mouse.click(*at(page, 50, 20))
+    names = ["car", "mouse/nose", "mouse/tail", "point-1"]
+    expect(page.locator("#rows .name")).to_have_text(names)
+    reload(page)
+    for path in away.glob("clip*" if comes_with_files else "clip"):
+        path.rename(project / path.name)
+    page = visit(project / "results")
+    expect(page.locator("#rows .name")).to_have_text(names)
+    if not comes_with_files:
+        expect(page.locator("#unsaved-files")).to_contain_text("clip.objects.csv is missing")
+    page.click("#save")
+    expect(page.locator("#save")).to_be_disabled()
+    expect(page.locator("#unsaved-files")).to_be_hidden()
+    assert read_marks(project / "clip.objects.csv") == [Mark("car", 0, 8, 18)]
+    assert [row.split(",")[3] for row in (project / "clip.queries.csv").read_text().splitlines()[1:]] == names[1:]
+
+
+def test_what_was_deleted_and_saved_does_not_come_back_from_the_run(project):
+    browser = client(project / "results")
+    changes = [[key, item, None] for key, item in state_of(browser)["items"] if item["kind"] != "measure"]
+    state_of(browser, changes=changes, command="save")
+    state = idle(client(project / "results"), "objects")
+    assert ([item["kind"] for _, item in state["items"]], state["objects"]["rows"]) == (["measure"], [])
+
+
+def test_objects_of_a_run_that_recorded_no_marks_are_shown_with_advice(project):
+    listing = project / "results" / "clip" / "objects" / "objects.json"
+    listing.write_text(json.dumps({"objects": json.loads(listing.read_text())["objects"]}))
+    (project / "clip.objects.csv").unlink()
+    browser = client(project / "results")
+    assert "the next run removes these objects" in browser.get("videos/0").json()["problems"][0]
+    assert [row["name"] for row in idle(browser, "objects")["objects"]["rows"]] == ["car"]
