@@ -18,7 +18,7 @@ THUMBNAIL_PIXELS = 64
 MAX_NOISE_RATIO = 1.2  # by which the differences between the frames of a still scene vary
 MAX_SEAM_RATIO = 3.0  # of the distance between two groups to the largest one within a group
 MIN_CORRELATION = 0.25  # of consecutive frames
-_LAST_NUMBER = re.compile(r"(.*[0-9][_-])([0-9]+)([^0-9]*)")
+_TWO_NUMBERS = re.compile(r"(?P<before>.*?)(?P<group>[0-9]+)[_-][0-9]+(?P<after>[^0-9]*)")
 
 
 def is_one_camera(files: Sequence[Path]) -> bool:
@@ -28,10 +28,9 @@ def is_one_camera(files: Sequence[Path]) -> bool:
     as its counterpart in the next group, and the step to that group is like any other. With several cameras or
     channels, the counterpart is the closer one.
     """
-    matches = [(match, file) for file in files if (match := _LAST_NUMBER.fullmatch(file.stem))]
-    groups = [[file for _, file in group] for _, group in itertools.groupby(matches, lambda of: of[0].group(1, 3))]
+    groups = _groups_of(files)
     pairs = [(first, second) for first, second in itertools.pairwise(groups) if len(first) == len(second) > 1]
-    if len(matches) < len(files) or not pairs:
+    if not pairs or max(map(len, groups)) > len(groups):  # a few long groups are cameras or parts
         return False
     with contextlib.suppress(InputError):  # the job that reads the images explains that
         sampled = pairs[:: -(-len(pairs) // SAMPLED_GROUPS)]
@@ -40,6 +39,14 @@ def is_one_camera(files: Sequence[Path]) -> bool:
         is_steady = seam < MAX_SEAM_RATIO * within
         return is_related and max(within, seam) < MAX_NOISE_RATIO * counterparts and is_steady
     return False
+
+
+def _groups_of(files: Sequence[Path]) -> list[list[Path]]:
+    """The runs of images with the same first number; empty unless the names differ only in their last two numbers."""
+    matches = {file: match for file in files if (match := _TWO_NUMBERS.fullmatch(file.stem))}
+    if len(matches) < len(files) or len({match.group("before", "after") for match in matches.values()}) > 1:
+        return []
+    return [list(group) for _, group in itertools.groupby(files, lambda file: matches[file]["group"])]
 
 
 def _distances(first: Sequence[Path], second: Sequence[Path]) -> tuple[float, float, float]:

@@ -46,3 +46,11 @@ def test_the_pictures_of_each_second_are_one_video(tmp_path: Path, per_second: i
 )
 def test_cameras_stay_apart(tmp_path: Path, picture: Callable[[int, int], np.ndarray]) -> None:
     assert len(discover(write(tmp_path, 2, 12, picture))) == 2
+
+
+@pytest.mark.parametrize("name", ["cam{camera}_{t:03d}", "cam{camera}_{second:03d}_{shot}"])
+def test_names_that_state_their_camera_decide(tmp_path: Path, name: str) -> None:
+    for camera, t in np.ndindex(2, 12):
+        stem = name.format(camera=camera, t=t, second=t // 6, shot=t % 6)
+        cv2.imwrite(tmp_path / f"{stem}.png", view(12 * camera + t))
+    assert len(discover(tmp_path)) == 2
