@@ -196,9 +196,7 @@ class TableEditor:
         """Write the values that differ."""
         for column, value in values.items():
             if column not in row.values or column not in row.cells or value != row.values[column]:
-                number = value if column == "until" else np.float32(value)
-                text = "" if value is None else np.format_float_positional(number, trim="-")
-                row.cells[column] = text.replace(".", self._sign)
+                row.cells[column] = _text_of(value).replace(".", self._sign)
         row.values = values
 
     def _arrange(self, rows: list[Row], ordered: Sequence[Row]) -> None:
@@ -244,6 +242,12 @@ def _values(x: float, y: float, visible: bool, until: int | None) -> dict[str, f
     """The values of a label by column, as exact as they are written; None for an empty cell."""
     left, top = (None if math.isnan(value) else float(np.float32(value)) for value in (x, y))
     return {"x": left, "y": top, "visible": int(visible), "until": None if until == NO_RANGE else until}
+
+
+def _text_of(value: float | None) -> str:
+    if value is None:
+        return ""
+    return str(value) if isinstance(value, int) else np.format_float_positional(np.float32(value), trim="-")
 
 
 def _texts(role: Role) -> tuple[str, str, str]:

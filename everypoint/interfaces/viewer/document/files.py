@@ -152,7 +152,7 @@ class MeasureFile(Sidecar):
         """Write the file, or delete it if there are no options. Returns its name."""
         import yaml
 
-        options = next((item["options"] for item in after.values()), {})
+        options: dict[str, Any] = next((item["options"] for item in after.values()), {})
         path = measure_file(self._source("measures"))
         if options:
             text = yaml.safe_dump(options, sort_keys=False, default_flow_style=None, allow_unicode=True)
