@@ -7,11 +7,9 @@ row is the query, the others are corrections. The file counts the frames of the 
 from __future__ import annotations
 
 import logging
-import math
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import NamedTuple
 
 import numpy as np
 
@@ -19,7 +17,7 @@ from everypoint.base.artifacts.points import NO_RANGE, Corrections, Role
 from everypoint.base.artifacts.users_files import keep_copy
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.points.labels import Labels
-from everypoint.data.points.query_rows import rows_in_use
+from everypoint.data.points.query_rows import Place, rows_in_use
 from everypoint.data.points.reading import own_columns, read_labels
 from everypoint.data.points.table import Sheet, Table
 from everypoint.data.points.table_editor import TableEditor
@@ -30,16 +28,6 @@ from everypoint.errors import InputError
 log = logging.getLogger(__name__)
 
 COLUMNS = ("t", "x", "y", "id", "visible")
-
-
-class Place(NamedTuple):
-    """A point's position in one frame as a person has set it: one row of the file."""
-
-    t: int  # counts the frames in use, or in a row of the file those of the source
-    x: float = math.nan  # raster pixels of the original frame; NaN for hidden points whose place is unknown
-    y: float = math.nan
-    visible: bool = True
-    until: int | None = None  # the last frame of an occlusion, counted like t; see `Corrections`
 
 
 # ------------------------------------------------------------------------------------------------ reading

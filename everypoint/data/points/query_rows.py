@@ -29,6 +29,16 @@ CORNER = 1 / 30  # of the frame; positions in inches or centimetres of a print e
 _ESCAPED = re.compile(r"'+[=+@-]")
 
 
+class Place(NamedTuple):
+    """A point's position in one frame as a person has set it: one row of the file."""
+
+    t: int  # counts the frames in use, or in a row of the file those of the source
+    x: float = math.nan  # raster pixels of the original frame; NaN for hidden points whose place is unknown
+    y: float = math.nan
+    visible: bool = True
+    until: int | None = None  # the last frame of an occlusion, counted like t; see `Corrections`
+
+
 class Rows(NamedTuple):
     """The rows of a file as columns, which take a fraction of the memory of texts."""
 

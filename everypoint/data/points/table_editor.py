@@ -7,7 +7,7 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
@@ -15,14 +15,20 @@ from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.points import NO_RANGE, Role
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.points.numbers import Numbers
-from everypoint.data.points.query_rows import cell_of, frame_of, outside_frame, read_rows, rows_in_use, rows_of, text_in
+from everypoint.data.points.query_rows import (
+    Place,
+    cell_of,
+    frame_of,
+    outside_frame,
+    read_rows,
+    rows_in_use,
+    rows_of,
+    text_in,
+)
 from everypoint.data.points.roles import ROLE_COLUMNS, roles_in
 from everypoint.data.points.table import Table
 from everypoint.data.video.paths import shown
 from everypoint.errors import InputError
-
-if TYPE_CHECKING:
-    from everypoint.data.points.queries_csv import Place
 
 Column = str | tuple[str, int]  # our name of a column; else its title, and how many columns before it have that title
 Cells = dict[Column, str]
