@@ -29,6 +29,16 @@ CORNER = 1 / 30  # of the frame; positions in inches or centimetres of a print e
 _ESCAPED = re.compile(r"'+[=+@-]")
 
 
+class Place(NamedTuple):
+    """A point's position in one frame as a person has set it: one row of the file."""
+
+    t: int  # counts the frames in use, or in a row of the file those of the source
+    x: float = math.nan  # raster pixels of the original frame; NaN for hidden points whose place is unknown
+    y: float = math.nan
+    visible: bool = True
+    until: int | None = None  # the last frame of an occlusion, counted like t; see `Corrections`
+
+
 class Rows(NamedTuple):
     """The rows of a file as columns, which take a fraction of the memory of texts."""
 
@@ -93,6 +103,21 @@ def read_rows(table: Table, visibility: Visibility | None = None) -> Rows:
     if plain(table.header[t]) == SOURCE_FRAME:  # a row that somebody has picked from tracks.csv is meant as a query
         visible |= unsure & (np.bincount(columns[0])[columns[0]] == 1)
     return Rows(list(tracks), *(column[visible | ~unsure] for column in (*columns, visible, np.asarray(untils))))
+
+
+def rows_in_use(rows: Rows, meta: VideoMeta) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
+    """The t and until of each row among the frames in use, and whether the row concerns any of these frames."""
+    steps, rest = np.divmod(rows.t - meta.start, meta.stride)
+    used = (rest == 0) & (steps >= 0) & (steps < meta.frames)
+    last = np.clip((rows.until - meta.start) // meta.stride, NO_RANGE, meta.frames - 1)
+    late = np.flatnonzero(~used & (last > steps) & (last >= 0))  # occlusions that start in a frame that is not in use
+    taken = set(zip(rows.track[used].tolist(), steps[used].tolist(), strict=True)) if len(late) else set()
+    for k in late:
+        free = (t for t in range(max(steps[k] + 1, 0), last[k] + 1) if (rows.track[k], t) not in taken)
+        if (first := next(free, None)) is not None:
+            steps[k], used[k] = first, True
+            taken.add((rows.track[k], first))
+    return steps, last, used
 
 
 def until_of(cells: list[str], t: int, table: Table, line: int) -> int:
