@@ -9,7 +9,7 @@ cadex-fast           ours, after Song et al.           cadex        training.on_
 motion-model         ours                              lattice      training.on_tracks
 stored models only   ours                              planes
 
-Begin with ``model``, the interface of all. ``fit`` trains one, ``inference`` queries it, and ``files`` stores it. A
-long video has one model per temporal window; see ``windows``. Models import the folders from ``config`` to
-``trackers``.
+Begin with ``model``, the interface of all. ``fit`` trains one, ``inference`` queries it, and ``files`` stores it.
+``backends`` decides how a step is computed on CUDA. A long video has one model per temporal window; see ``windows``.
+Models import the folders from ``config`` to ``trackers``.
 """
