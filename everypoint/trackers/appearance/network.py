@@ -11,7 +11,7 @@ from torch import Tensor, nn
 
 from everypoint.base.artifacts.weights import load_tensors
 from everypoint.base.host.progress import Progress
-from everypoint.base.numerics.reproducible import dtype_for
+from everypoint.base.numerics.precision import dtype_for
 from everypoint.base.numerics.transfers import upload
 from everypoint.config.features import ResNet
 from everypoint.correspondences.features.resnet import DEVIATION, MEAN, Trunk
