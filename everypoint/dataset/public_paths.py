@@ -1,6 +1,7 @@
 """The paths of sources as a data set's visible files have them. These name no folder above the project."""
 
 import os
+import re
 from pathlib import Path
 
 
@@ -18,7 +19,7 @@ def absolute_path(public: str, results: Path) -> str:
 
 def without_folders(message: str, source: str) -> str:
     """A message about a source without the working directory, and without the folder of the source."""
-    for folder in (os.path.dirname(source), os.getcwd()):
+    for folder in sorted({os.path.dirname(source), os.getcwd()}, key=len, reverse=True):
         if folder != os.path.dirname(folder):
-            message = message.replace(f"{folder}{os.sep}", "")
+            message = re.sub(rf"(?<![\w.-]){re.escape(folder + os.sep)}", "", message)  # only where a path begins
     return message

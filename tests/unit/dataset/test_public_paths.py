@@ -1,11 +1,13 @@
 """The visible files of a data set name no folder of its author."""
 
+import sys
 from pathlib import Path
 
 import pyarrow.parquet as pq
 import pytest
 
 import everypoint
+from everypoint.dataset.public_paths import without_folders
 from tests.unit.pipeline.shards.in_process import run_shards
 from tests.workflow.conftest import add_scene
 
@@ -28,3 +30,11 @@ def test_no_visible_file_names_a_folder_above_the_project(tmp_path, monkeypatch,
     dataset = everypoint.open_dataset(project / "results", frames=True)
     assert dataset.table["source"].to_pylist() == [str(folder / "wall")]
     assert len(dataset["wall"].frames) == 3
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="POSIX paths")
+def test_a_source_folder_whose_name_recurs_in_the_working_directory_leaks_nothing(tmp_path, monkeypatch):
+    (project := tmp_path / "alice" / "data" / "project").mkdir(parents=True)
+    monkeypatch.chdir(project)
+    message = f"cannot copy '/data/a.mp4' to {project}/results/data/x"
+    assert without_folders(message, "/data/a.mp4") == "cannot copy 'a.mp4' to results/data/x"
