@@ -85,6 +85,13 @@ def test_no_way_of_replacing_results_loses_an_edit(work, flags):
     assert notes.exists() or "mine" in saved(work)
 
 
+def test_a_partial_report_loses_no_edit(work):
+    text = edit(work.results / "report" / "summary.json")
+    (work.videos / "broken.mp4").write_bytes(b"no video")
+    work.run()
+    assert text in saved(work)
+
+
 def test_unedited_results_are_never_moved_aside(work):
     work.configure(**work.config | OTHER_GRID)
     work.finished()

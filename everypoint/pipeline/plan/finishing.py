@@ -95,9 +95,9 @@ def write_partial_report(plan: Plan) -> None:
     if not plan.videos.entries:
         return
     results = Path(plan.results)
-    (results / "report" / "summary.json").unlink(missing_ok=True)
     try:
         with writing_report(results, plan.report_files):
+            (results / "report" / "summary.json").unlink(missing_ok=True)
             found = collect(results, plan.all_made(), plan.report_presets(), plan.streamed_sources())
             report.write(results, found, plan.report_presets(), plan.config.report, plan.experiment)
     except EverypointError as error:
