@@ -27,7 +27,7 @@ def trainer(name):
 
 @pytest.mark.parametrize("name", SMALL)
 def test_losses_and_gradients_are_the_plain_ones(name):
-    found = deviations(Cuda("float32", narrow=True), trainer(name).trial())
+    found = deviations(Cuda("float32", half_precision=True), trainer(name).trial())
     assert found.complaint is None
     assert found.loss.error > 0  # 16 bits are in use
 
@@ -35,7 +35,7 @@ def test_losses_and_gradients_are_the_plain_ones(name):
 @pytest.mark.parametrize("name", SMALL)
 def test_steps_learn_as_plain_ones_and_compile_nothing_more(name):
     plain, fast = trainer(name), trainer(name)
-    fast.backend = Cuda("float32", narrow=True)
+    fast.backend = Cuda("float32", half_precision=True)
     deviations(fast.backend, fast.trial())
     steps = [0, *range(fast.options.steps // 2, fast.options.steps // 2 + (1 if INTERPRETED else WARM_UP + 3))]
     with torch.compiler.set_stance("fail_on_recompile"):

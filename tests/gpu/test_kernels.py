@@ -24,7 +24,7 @@ def errors(function, tensors, normal):
     """The relative error of the kernel's result, and the largest one of its gradients."""
     narrow = [tensor.clone().requires_grad_() for tensor in tensors]
     exact = [tensor.double().requires_grad_() for tensor in tensors]
-    with Cuda("float32", narrow=True).step():
+    with Cuda("float32", half_precision=True).step():
         found = function(*narrow)
     expected = function(*exact)
     assert found.shape == expected.shape
@@ -65,7 +65,7 @@ def test_a_row_has_the_same_bits_in_any_batch(normal):
     """A coupling is invertible only if its network answers equally in both directions."""
     layers = [Layer(normal(64, 18), normal(64)), Layer(normal(2, 64), normal(2))]
     x = normal(400, 18)
-    with Cuda("float32", narrow=True).step():
+    with Cuda("float32", half_precision=True).step():
         assert torch.equal(perceptron(x, layers, 0.01)[37:300], perceptron(x[37:300].clone(), layers, 0.01))
 
 

@@ -83,7 +83,10 @@ def classify(
 
 
 def rows_to_check(mask: Tensor) -> Tensor | slice:
-    """An index of at least the rows in ``mask`` bool [N]. A GPU takes all, since the host would wait to count them."""
+    """The indices where ``mask`` bool [N] is true; on a GPU all rows, since ``nonzero`` forces a synchronization.
+
+    Callers must therefore still apply the mask.
+    """
     return slice(None) if mask.is_cuda else mask.nonzero()[:, 0]
 
 

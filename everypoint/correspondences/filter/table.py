@@ -89,18 +89,21 @@ def build_matches(
 def _source_rows(
     video: MatchVideo, i: int, targets: list[int], order: Tensor, seed: int, limit: int
 ) -> Iterator[tuple[int, _PairCounts, PairRows]]:
-    """Filter all pairs of source frame i, then choose the rows of each. The host waits for their counts and rows."""
+    """Yield the class counts and the sampled matches for each target of source frame i.
+
+    Counts and matches are each downloaded once, to limit synchronizations with a GPU.
+    """
     if not targets:
         return
     masks = dict((_chained_masks if video.options.chain else _direct_masks)(video, i, targets))
-    uses = torch.zeros_like(order, dtype=torch.int32)
+    uses = torch.zeros_like(order, dtype=torch.int32)  # per pixel, the targets in which it has a match
     for mask in masks.values():
         uses += mask.valid
     by_uses = count_weights(np.arange(len(targets) + 1))  # as OmniMotion: pixels that few pairs have come first
     weights = upload(by_uses.astype(np.float32), order.device)[uses]
-    numbers = [torch.cat([total_and_least(weights * masks[j].valid), masks[j].counts]) for j in targets]
+    statistics = [torch.cat([total_and_least(weights * masks[j].valid), masks[j].counts]) for j in targets]
     counts, tables = [], []
-    for j, (total, least, *classes) in zip(targets, torch.stack(numbers).tolist(), strict=True):
+    for j, (total, least, *classes) in zip(targets, torch.stack(statistics).tolist(), strict=True):
         mask = masks.pop(j)
         chosen = draw(weights * mask.valid, order, limit, seed, (i, j), known=(total, least))
         counts.append(_PairCounts(*classes))

@@ -149,7 +149,7 @@ class TableEditor:
             spare[row.t] = row.cells
             rows.remove(row)
             self._rows.remove(row)
-        self._arrange(rows, written)
+        self._reorder_rows(rows, written)
         for column in role_cells.keys() - _role_cells(rows).keys() if rows else ():  # their row has been deleted
             rows[0].cells[column] = role_cells[column]
 
@@ -205,8 +205,11 @@ class TableEditor:
                 row.cells[column] = _text_of(value).replace(".", self._sign)
         row.values = values
 
-    def _arrange(self, rows: list[Row], ordered: Sequence[Row]) -> None:
-        """Let some rows of a track swap places, unless they are already read in this order, with the query first."""
+    def _reorder_rows(self, rows: list[Row], ordered: Sequence[Row]) -> None:
+        """Reorder some of a track's rows to match ``ordered``, unless the reader already gets that order.
+
+        The reader takes the first visible row as the query, and puts it first.
+        """
         moved = set(ordered)
         present = [row for row in rows if row in moved]
         query = [row for row in present if row.values["visible"]][:1]

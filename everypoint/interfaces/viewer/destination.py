@@ -18,7 +18,7 @@ def save_folder(video: Video) -> Path | None:
 
 
 def saves_outside(video: Video) -> bool:
-    """Whether results are open whose video lies outside their project, or has stayed behind when they were moved."""
+    """Whether Save would write outside the project of the open results, or beside a video that they moved away from."""
     if video.results is None or (folder := save_folder(video)) is None:
         return False
     run = Path(os.path.abspath(video.results)).parent

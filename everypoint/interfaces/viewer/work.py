@@ -20,7 +20,7 @@ from everypoint.interfaces.viewer.document.files import MarksFile, MeasureFile, 
 from everypoint.interfaces.viewer.document.fingerprint import files_of, samples_of
 from everypoint.interfaces.viewer.document.items import Item, Marked, point_items
 from everypoint.interfaces.viewer.document.legacy import FormerOwner, former_changes
-from everypoint.interfaces.viewer.document.owner import Claim, Owner
+from everypoint.interfaces.viewer.document.owner import Owner, VideoIdentity
 from everypoint.interfaces.viewer.document.paint_folder import PaintFolder
 from everypoint.interfaces.viewer.document.recovery import Images, Origin, Recovery
 from everypoint.interfaces.viewer.kept import Kept, digest_of, identity
@@ -74,7 +74,9 @@ def _recovery(video: Video, meta: VideoMeta, kept: Kept, images: Images) -> Reco
     former = FormerOwner(digest_of([path, *frames]), digest_of([path.name, sizes, *frames]))
     folder = cache_entry("unsaved") / digest_of([path, *frames, owner.samples or owner.source_hash])
     origin = Origin(digest_of([path, *meta.original_size]), *frames[:3])
-    return Recovery(folder if kept.flows else None, images, former_changes(kept), origin, Claim(owner, files, former))
+    return Recovery(
+        folder if kept.flows else None, images, former_changes(kept), origin, VideoIdentity(owner, files, former)
+    )
 
 
 def _name_in_run(tracked: list[Marked]) -> Callable[[Item], str]:

@@ -35,7 +35,7 @@ def choose(options: OptimizeOptions, device: torch.device, trial: Trial) -> Back
     pays = device.type == "cuda" and options.steps >= LONG_FIT_STEPS
     if options.compile == "never" or (options.compile == "auto" and not pays):
         return plain(options, device)
-    fast = Cuda(options.matmul, narrow=options.precision == "auto")
+    fast = Cuda(options.matmul, half_precision=options.precision == "auto")
     complaint = _complaint(fast, trial) if device.type == "cuda" else f"it needs CUDA, but the device is {device.type}"
     if complaint is None:
         logger.info("the compiled step in %s agrees with the plain one", fast.arithmetic)

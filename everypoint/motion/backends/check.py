@@ -1,11 +1,12 @@
 """Compares a fast back end with the plain one: the losses of a whole step, and the gradients of each operation in it.
 
-The gradients of a whole step would tell little. Those of the way into the canonical space and of the way back nearly
+The gradients of a whole step would tell little. Those of the forward and the inverse mapping nearly
 cancel, so that any rounding to 11 bits, also that of TF32, changes some of them by more than their size.
 """
 
 import gc
 from collections.abc import Callable, Sequence
+from operator import attrgetter
 from typing import Any, NamedTuple
 
 import torch
@@ -51,28 +52,30 @@ class Deviations(NamedTuple):
 
 
 def deviations(backend: Backend, trial: Trial) -> Deviations:
-    """Compute a trial with both back ends. That compiles the fast one, and needs less memory than a step."""
-    of_gradients = [Deviation("nothing", 0.0)]
+    """The largest relative errors of ``backend`` against plain torch, in losses and in each operation's gradients.
+
+    This also compiles ``backend``. It needs less memory than a step.
+    """
+    gradient_errors = [Deviation("nothing", 0.0)]
 
     def comparing(operation: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
         given, parameters = (arguments, options), trial.parameters
         with backend.step():
             result, found = _with_gradients(operation, tree_map_only(Tensor, _leaf, given), parameters)
         if found:
-            widened = tree_map_only(
-                Tensor, lambda tensor: _leaf(tensor.float() if _is_narrow(tensor) else tensor), given
-            )
+            widened = tree_map_only(Tensor, lambda tensor: _leaf(tensor.float() if _is_half(tensor) else tensor), given)
             _, expected = _with_gradients(operation, widened, parameters)
-            of_gradients.append(Deviation(operation.__qualname__, max(_errors(found, expected))))
+            gradient_errors.append(Deviation(operation.__qualname__, max(_errors(found, expected))))
         return tree_map_only(Tensor, _leaf, result)
 
     with run_by(comparing):
         terms = {name: term.detach() for name, term in trial.losses().items()}
     with torch.no_grad():
         plain = trial.losses()
-    of_losses = map(Deviation, plain, _errors([terms[name] for name in plain], list(plain.values())))
-    gc.collect()  # a leftover autograd graph would tie the parameters to this stream, and so spoil a recording
-    return Deviations(*(max(of, key=lambda deviation: deviation.error) for of in (of_losses, of_gradients)))
+    loss_errors = map(Deviation, plain, _errors([terms[name] for name in plain], list(plain.values())))
+    gc.collect()  # a leftover autograd graph would tie the parameters to this stream, and break graph capture
+    by_error = attrgetter("error")
+    return Deviations(max(loss_errors, key=by_error), max(gradient_errors, key=by_error))
 
 
 def _leaf(tensor: Tensor) -> Tensor:
@@ -80,7 +83,7 @@ def _leaf(tensor: Tensor) -> Tensor:
     return tensor.detach().requires_grad_(tensor.requires_grad)
 
 
-def _is_narrow(tensor: Tensor) -> bool:
+def _is_half(tensor: Tensor) -> bool:
     return tensor.is_floating_point() and tensor.itemsize < 4
 
 

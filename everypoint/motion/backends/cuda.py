@@ -27,24 +27,31 @@ VARIANTS = 64  # of one operation that a process may compile; beyond them, it ru
 
 
 class Cuda(Backend):
-    """Without ``narrow``, the hidden layers keep the arithmetic ``matmul`` of all other products."""
+    """Runs operations as Triton kernels or through ``torch.compile``.
 
-    def __init__(self, matmul: str, *, narrow: bool) -> None:
-        super().__init__("float16" if narrow else matmul)
-        self._narrow = narrow
+    With ``half_precision``, hidden layers use 16-bit floats. Otherwise they use the precision ``matmul``.
+    """
+
+    def __init__(self, matmul: str, *, half_precision: bool) -> None:
+        super().__init__("float16" if half_precision else matmul)
+        self._half_precision = half_precision
 
     @override
     def step(self) -> contextlib.AbstractContextManager[None]:
-        return run_by(_Step(narrow=self._narrow))
+        return run_by(_Step(half_precision=self._half_precision))
 
 
 class _Step:
     """Runs the operations of one step. It imports the kernels on first use, since Triton may be missing."""
 
-    def __init__(self, *, narrow: bool) -> None:
+    def __init__(self, *, half_precision: bool) -> None:
         self._packed: dict[tuple[int, bool], PackedLayers] = {}
-        narrowing = {perceptron: self._perceptron, hidden_layer: self._hidden_layer, gabor_filter: self._gabor_filter}
-        self._kernels: dict[Any, Any] = {rectified_sum: self._rectified_sum, **(narrowing if narrow else {})}
+        half_kernels = {
+            perceptron: self._perceptron,
+            hidden_layer: self._hidden_layer,
+            gabor_filter: self._gabor_filter,
+        }
+        self._kernels: dict[Any, Any] = {rectified_sum: self._rectified_sum, **(half_kernels if half_precision else {})}
 
     def __call__(self, operation: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
         if operation in self._kernels:

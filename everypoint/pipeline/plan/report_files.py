@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from everypoint.applications.report.experiment_tables import FILES
-from everypoint.base.artifacts.runs.edits import WRITTEN, foreign_files, move_aside, written_by
+from everypoint.base.artifacts.runs.edits import WRITTEN, foreign_files, move_aside, recorded_hashes
 from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
 from everypoint.base.artifacts.runs.result import SCORES_FILE
 
@@ -30,7 +30,9 @@ def writing_report(results: Path, names: Iterable[str], digest: str = NO_REPORT)
         digest = NO_REPORT
         raise
     finally:
-        key = _carrying_hashes(results, digest).with_files(results, filter(lambda of: (results / of).is_file(), names))
+        key = _carrying_hashes(results, digest).with_files(
+            results, filter(lambda name: (results / name).is_file(), names)
+        )
         key.save(results / FOLDER / KEY_FILE)
 
 
@@ -51,5 +53,5 @@ def _invalidate(results: Path, names: Iterable[str]) -> None:
 
 def _carrying_hashes(results: Path, digest: str) -> Key:
     """A key file that records the hashes of the existing files which earlier reports have written."""
-    written = written_by(load_key(results / FOLDER / KEY_FILE))
-    return Key(digest, options={WRITTEN: {of: name for of, name in written.items() if (results / name).exists()}})
+    written = recorded_hashes(load_key(results / FOLDER / KEY_FILE))
+    return Key(digest, options={WRITTEN: {sha: name for sha, name in written.items() if (results / name).exists()}})

@@ -64,7 +64,7 @@ def _withdraw_of_video(plan: Plan, video: PlannedVideo) -> bool:
         else:
             outdated[folder] = job
     wanted = {plan.places.documented(job) for job in jobs}
-    abandoned = [place for place in _candidates(plan, video, outdated.values()) if place[1] not in wanted]
+    abandoned = [place for place in _possibly_obsolete(plan, video, outdated.values()) if place[1] not in wanted]
     for stage, name in abandoned:  # first, since only the outdated results tell that these are outdated too
         withdraw(stage, Path(name), plan.store)
         retire_all(stage, Path(name), plan.store)
@@ -73,12 +73,13 @@ def _withdraw_of_video(plan: Plan, video: PlannedVideo) -> bool:
     return bool(outdated)
 
 
-def _candidates(plan: Plan, video: PlannedVideo, outdated: Iterable[Step]) -> Iterator[tuple[Stage, str]]:
-    """The existing documented folders that must go unless the run makes them.
+def _possibly_obsolete(plan: Plan, video: PlannedVideo, outdated: Iterable[Step]) -> Iterator[tuple[Stage, str]]:
+    """Yield the published folders to remove if the plan no longer produces them.
 
     These are exports and objects, and whatever was made from frames or tracks that are outdated now.
     """
-    names = {step.name for step in outdated if step.stage.folder in ("frames", "tracks")}  # that of frames is empty
+    # A stage that runs per preset has a subfolder with its name. One that runs per video has the name "".
+    names = {step.name for step in outdated if step.stage.folder in ("frames", "tracks")}
     stages = [stage for stage in all_stages().values() if stage.is_published and not stage.instead_of]
     for stage in (stage for stage in stages if stage.name not in ("export", "shots")):
         for name in names | ({""} if stage.name == "objects" else set()):

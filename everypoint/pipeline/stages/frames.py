@@ -14,7 +14,7 @@ from everypoint.base.artifacts.video import Read, VideoMeta, write_video
 from everypoint.config.cost import Cost
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.sources.discover import Entry
-from everypoint.data.video.sources.source_files import source_files, unread_names
+from everypoint.data.video.sources.source_files import names_excluded_from_hash, source_files
 from everypoint.errors import InputError
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step
@@ -81,7 +81,7 @@ def _corrections(step: Step) -> int:
 
 def _former(step: Step, parts: dict[str, Any]) -> dict[str, Any] | None:
     """A pickle and a folder counted as a whole. Frames with such keys stay, because their models would go with them."""
-    if unread_names(step.entry):
+    if names_excluded_from_hash(step.entry):
         return parts | {"files": [step.video.content(source_files(step.entry)[0]), *parts["files"][1:]]}
     return parts | {"pixels": None, "version": 4} if parts["pixels"] else None
 

@@ -16,13 +16,13 @@ from everypoint.base.host import system
 from everypoint.errors import shown
 
 FOLDER = "edited"
-WRITTEN = "written"  # in the options of a key file: further files that runs have written, as names by their hashes
+WRITTEN = "written"  # in the options of a key file: the names of files that earlier runs have written, by SHA-256
 
 logger = logging.getLogger(__name__)
 
 
-def written_by(*keys: Key | None) -> dict[str, str]:
-    """The names of the files that these key files record, by their hashes."""
+def recorded_hashes(*keys: Key | None) -> dict[str, str]:
+    """Map SHA-256 to file name for all files in these keys, including those of earlier runs."""
     written: dict[str, str] = {}
     for key in filter(None, keys):
         further = key.options.get(WRITTEN)
@@ -37,7 +37,7 @@ def foreign_files(folder: Path, names: Iterable[str], *keys: Key | None) -> list
     A file that a key lists without a hash counts as written by a run.
     """
     unverified = {name for key in filter(None, keys) for name, digest in key.files.items() if not digest}
-    paths, written = (folder / name for name in sorted(set(names) - unverified)), written_by(*keys)
+    paths, written = (folder / name for name in sorted(set(names) - unverified)), recorded_hashes(*keys)
     return [path for path in paths if path.is_file() and _hash_of(path) not in written]
 
 

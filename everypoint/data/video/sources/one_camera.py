@@ -50,7 +50,11 @@ def _groups_of(files: Sequence[Path]) -> list[list[Path]]:
 
 
 def _distances(first: Sequence[Path], second: Sequence[Path]) -> tuple[float, float, float]:
-    """One minus the correlation: at most within a group, from its end to the next group, and between their starts."""
+    """Three distances between images, each one minus their correlation.
+
+    They are the largest between consecutive images of ``first``, that from its last image to ``second[0]``, and that
+    from its first image to ``second[0]``.
+    """
     images, following = [_thumbnail(file) for file in first], _thumbnail(second[0])
     within = max(1 - float(before @ after) for before, after in itertools.pairwise(images))
     return within, 1 - float(images[-1] @ following), 1 - float(images[0] @ following)

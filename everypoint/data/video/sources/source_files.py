@@ -37,8 +37,8 @@ def _metadata_name(path: Path) -> str:
     return path.name
 
 
-def unread_names(entry: Entry) -> set[str]:
-    """The visible names in a video's folder of images that do not describe it, such as labels and other series."""
+def names_excluded_from_hash(entry: Entry) -> set[str]:
+    """The names in a video's folder of images that are neither its frames, metadata nor hidden, such as labels."""
     if entry.kind != "images":
         return set()
     folder = source_files(entry)[0]
@@ -53,4 +53,4 @@ def unread_names(entry: Entry) -> set[str]:
 
 def whole_content(entry: Entry, cache_folder: Path | None = None) -> str:
     """The digest of all files that decide the pixels and times of a video which is no range or member."""
-    return content_of(source_files(entry), cache_folder, unread_names(entry))
+    return content_of(source_files(entry), cache_folder, names_excluded_from_hash(entry))

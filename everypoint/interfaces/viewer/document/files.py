@@ -109,7 +109,7 @@ class PointsFile(Sidecar):
         path = writable_file(self._source("points"), self._meta)
         table, before = editor_of(path, self._meta), {} if self.is_behind else before
         needs_copy = self._edits.deletes_other_frames(table, before, after)
-        edits = self._edits.applied(table, before, after)
+        edits = self._edits.apply_to(table, before, after)
         note = f" (removed points had labels in other frames; see {keep_copy(path).name})" if needs_copy else ""
         table.write(path)
         self._edits, self._tracked = edits, []

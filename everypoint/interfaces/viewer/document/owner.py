@@ -1,4 +1,4 @@
-"""Whose unsaved work is: that of a video's content, wherever the video lies and whether or not it is there."""
+"""Matches unsaved work to a video by its content, so that the work survives a move or a missing video."""
 
 import os
 from collections.abc import Sequence
@@ -37,7 +37,7 @@ class Owner(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Claim:
+class VideoIdentity:
     """An open video, which looks for its unsaved work."""
 
     owner: Owner
@@ -45,7 +45,10 @@ class Claim:
     former: FormerOwner  # as earlier releases described it
 
     def covers(self, folder: Path) -> bool:
-        """Whether the work in a folder is that of this video. Work in the original of a copy stays with it."""
+        """Whether ``folder`` holds this video's unsaved work. The frame range and the content must match.
+
+        If the path differs, the original must be gone, so that a copy cannot take its work.
+        """
         own, other = self.owner, recall(folder / OWNER, Owner)
         if other is None:
             return self.former.covers(folder)
@@ -58,8 +61,8 @@ class Claim:
             return False
         return has_same_place or not (is_unknown or other.is_in_place())
 
-    def joined_with(self, folder: Path) -> Claim:
-        """This claim after it has taken a folder's work. Results without their video keep what was known of that."""
+    def joined_with(self, folder: Path) -> VideoIdentity:
+        """This identity after it has taken a folder's work. Results without their video keep what was known of that."""
         other = recall(folder / OWNER, Owner)
         if other is None or self.owner.video:
             return self

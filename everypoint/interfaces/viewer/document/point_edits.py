@@ -22,14 +22,17 @@ class PointEdits:
         self._spare_cells: dict[str, dict[int, Cells]] = {}  # of deleted rows, by key and frame
         self._continued: set[str] = set()  # keys of the points that had only labels in other frames at first
 
-    def applied(self, table: TableEditor, before: Mapping[str, Item], after: Mapping[str, Item]) -> PointEdits:
-        """Edit a table that has the points ``before``. Returns the state that is to be kept once it is written."""
+    def apply_to(self, table: TableEditor, before: Mapping[str, Item], after: Mapping[str, Item]) -> PointEdits:
+        """Change a table from ``before`` to ``after``: deletions, renames, restorations, positions, then roles.
+
+        Returns the new undo state, which the caller keeps only if it can write the table.
+        """
         edits = copy.deepcopy(self)
-        unseen = table.roles.keys() - {item["name"] for item in before.values()}
+        in_other_frames = table.roles.keys() - {item["name"] for item in before.values()}
         for key in before.keys() - after.keys():
             edits._remove(table, key, before[key])
         names = {key: item["name"] for key, item in before.items() if key in after}
-        continued = _continued(before, after, unseen)
+        continued = _continued(before, after, in_other_frames)
         edits._continued |= continued.keys()
         renamed = {old: after[key]["name"] for key, old in (names | continued).items() if old != after[key]["name"]}
         table.rename(renamed)
@@ -46,7 +49,7 @@ class PointEdits:
             if key in restored or content(item) != old:
                 table.set_role(item["name"], _new_role(table, old, item, renamed))
         for key, removal in restored.items():
-            for other in unseen.intersection(removal.track.linked_from, table.roles):
+            for other in in_other_frames.intersection(removal.track.linked_from, table.roles):
                 role = table.roles[other]
                 table.set_role(other, role._replace(lines=(*role.lines, after[key]["name"])))
         return edits
@@ -64,11 +67,13 @@ class PointEdits:
             self._removals[key] = _Removal(item, table.remove(item["name"]))
 
 
-def _continued(before: Mapping[str, Item], after: Mapping[str, Item], unseen: Collection[str]) -> dict[str, str]:
+def _continued(
+    before: Mapping[str, Item], after: Mapping[str, Item], in_other_frames: Collection[str]
+) -> dict[str, str]:
     """By key, the id in the table of each new point that continues one with labels only in other frames."""
     new = {key: item for key, item in after.items() if key not in before}
     names = {key: item.get("view", {}).get("continues", item["name"]) for key, item in new.items()}
-    return {key: name for key, name in names.items() if name in unseen}
+    return {key: name for key, name in names.items() if name in in_other_frames}
 
 
 def _new_role(table: TableEditor, old: Item | None, item: Item, renamed: Mapping[str, str]) -> Role:

@@ -15,7 +15,7 @@ from everypoint.base.artifacts import atomic
 from everypoint.data.video.paths import bytes_of
 from everypoint.errors import EverypointError, ResourceError
 from everypoint.interfaces.viewer.document.items import Pair, content
-from everypoint.interfaces.viewer.document.owner import OWNER, Claim
+from everypoint.interfaces.viewer.document.owner import OWNER, VideoIdentity
 
 CHANGES = "changes.json"
 ORIGIN = "origin.json"
@@ -45,7 +45,7 @@ class Images(dict[str, bytes]):
 class Recovery:
     """Stores one video's unsaved changes in ``folder``, if set.
 
-    ``former`` are those of an earlier release, and ``claim`` finds the changes that other folders have of the video.
+    ``former`` are those of an earlier release, and ``identity`` finds the changes that other folders have of the video.
     """
 
     def __init__(
@@ -54,9 +54,9 @@ class Recovery:
         images: Images,
         former: Sequence[Pair] = (),
         origin: Origin | None = None,
-        claim: Claim | None = None,
+        identity: VideoIdentity | None = None,
     ) -> None:
-        self._claim = claim
+        self._identity = identity
         self._folder = folder
         self._origin = origin
         self._images = images
@@ -70,15 +70,17 @@ class Recovery:
         if self._folder is None:
             return []
         others = [path.parent for path in sorted(self._folder.parent.glob(f"*/{CHANGES}"))]
-        others = [folder for folder in others if folder != self._folder and self._claim and self._claim.covers(folder)]
+        others = [
+            folder for folder in others if folder != self._folder and self._identity and self._identity.covers(folder)
+        ]
         found = {folder: pairs for folder in (self._folder, *others) if (pairs := self._load(folder)) is not None}
         if not found:
             self._migrated = bool(self._former)
             return list(self._former)
         pairs = [pair for own in found.values() for pair in own]
         self._written = found.pop(self._folder, [])
-        if found and self._claim:
-            self._claim = functools.reduce(Claim.joined_with, found, self._claim)
+        if found and self._identity:
+            self._identity = functools.reduce(VideoIdentity.joined_with, found, self._identity)
             self._store(self._folder, pairs)
             for folder in found if self.works else ():
                 shutil.rmtree(folder, ignore_errors=True)
@@ -99,7 +101,7 @@ class Recovery:
         return [(saved, item) for saved, item in kept["changes"]]
 
     def _describe(self, folder: Path) -> None:
-        for name, value in (ORIGIN, self._origin), (OWNER, self._claim and self._claim.owner):
+        for name, value in (ORIGIN, self._origin), (OWNER, self._identity and self._identity.owner):
             if value:
                 atomic.write_json(folder / name, value)
 

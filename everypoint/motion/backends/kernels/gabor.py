@@ -40,10 +40,10 @@ class _Filter(torch.autograd.Function):
         x, gain, *gabor = ctx.saved_tensors
         sizes = [tensor.numel() for tensor in (x, *gabor)]
         zeros = x.new_zeros(sum(sizes)).split(sizes)
-        of_x, *of_gabor = (values.view_as(tensor) for values, tensor in zip(zeros, (x, *gabor), strict=True))
-        of_gain = None if gain is None else torch.empty_like(gain)
-        _launch(_backward_kernel, grad.shape, x, gain, *gabor, grad.contiguous(), of_x, of_gain, *of_gabor)
-        return of_x, of_gain, *of_gabor
+        grad_x, *grad_gabor = (values.view_as(tensor) for values, tensor in zip(zeros, (x, *gabor), strict=True))
+        grad_gain = None if gain is None else torch.empty_like(gain)
+        _launch(_backward_kernel, grad.shape, x, gain, *gabor, grad.contiguous(), grad_x, grad_gain, *grad_gabor)
+        return grad_x, grad_gain, *grad_gabor
 
 
 def _launch(kernel: Any, shape: torch.Size, *tensors: Tensor | None) -> None:
@@ -123,12 +123,12 @@ def _backward_kernel(
     mu: tl.tensor,
     gamma: tl.tensor,
     grad: tl.tensor,
-    of_points: tl.tensor,
-    of_gain: tl.tensor,
-    of_weight: tl.tensor,
-    of_bias: tl.tensor,
-    of_mu: tl.tensor,
-    of_gamma: tl.tensor,
+    grad_points: tl.tensor,
+    grad_gain: tl.tensor,
+    grad_weight: tl.tensor,
+    grad_bias: tl.tensor,
+    grad_mu: tl.tensor,
+    grad_gamma: tl.tensor,
     rows: tl.tensor,
     FILTERS: tl.constexpr,
     ROWS: tl.constexpr,
@@ -143,8 +143,8 @@ def _backward_kernel(
     mx, my, mz = _vectors(mu, filters, exists)
     phase, width = tl.load(bias + filters, exists, other=0.0), tl.load(gamma + filters, exists, other=0.0)
     zeros = tl.zeros((TILE_ROWS, TILE_FILTERS), tl.float32)
-    of_wx, of_wy, of_wz, of_phase = zeros, zeros, zeros, zeros
-    of_mx, of_my, of_mz, of_width = zeros, zeros, zeros, zeros
+    grad_wx, grad_wy, grad_wz, grad_phase = zeros, zeros, zeros, zeros
+    grad_mx, grad_my, grad_mz, grad_width = zeros, zeros, zeros, zeros
     for start in tl.range(0, ROWS, TILE_ROWS, num_stages=STAGES):
         index = (tl.program_id(0) * ROWS + start + tl.arange(0, TILE_ROWS)).to(tl.int64)
         row = index[:, None]
@@ -154,25 +154,25 @@ def _backward_kernel(
         dx, dy, dz = x - mx, y - my, z - mz
         distance = dx * dx + dy * dy + dz * dz
         sine, cosine = _sine_and_cosine(phase + x * wx + y * wy + z * wz)
-        of_sine = tl.load(grad + at, inside, other=0.0) * tl.exp(-0.5 * width * distance)
+        grad_sine = tl.load(grad + at, inside, other=0.0) * tl.exp(-0.5 * width * distance)
         if gain is not None:
-            tl.store(of_gain + at, of_sine * sine, inside)
-            of_sine *= tl.load(gain + at, inside, other=0.0)
-        of_angle, of_exponent = of_sine * cosine, of_sine * sine
-        pull = of_exponent * width  # times (x - mu), it is the gradient of mu
-        of_wx += of_angle * x
-        of_wy += of_angle * y
-        of_wz += of_angle * z
-        of_phase += of_angle
-        of_mx += pull * dx
-        of_my += pull * dy
-        of_mz += pull * dz
-        of_width += of_exponent * distance
-        of_x = tl.sum(of_angle * wx - pull * dx, 1)
-        of_y = tl.sum(of_angle * wy - pull * dy, 1)
-        of_z = tl.sum(of_angle * wz - pull * dz, 1)
-        _add_vectors(of_points, index, index < rows, of_x, of_y, of_z)
-    _add_vectors(of_weight, filters, exists, tl.sum(of_wx, 0), tl.sum(of_wy, 0), tl.sum(of_wz, 0))
-    _add_vectors(of_mu, filters, exists, tl.sum(of_mx, 0), tl.sum(of_my, 0), tl.sum(of_mz, 0))
-    tl.atomic_add(of_bias + filters, tl.sum(of_phase, 0), exists, sem="relaxed")
-    tl.atomic_add(of_gamma + filters, -0.5 * tl.sum(of_width, 0), exists, sem="relaxed")
+            tl.store(grad_gain + at, grad_sine * sine, inside)
+            grad_sine *= tl.load(gain + at, inside, other=0.0)
+        grad_angle, grad_exponent = grad_sine * cosine, grad_sine * sine
+        pull = grad_exponent * width  # times (x - mu), it is the gradient of mu
+        grad_wx += grad_angle * x
+        grad_wy += grad_angle * y
+        grad_wz += grad_angle * z
+        grad_phase += grad_angle
+        grad_mx += pull * dx
+        grad_my += pull * dy
+        grad_mz += pull * dz
+        grad_width += grad_exponent * distance
+        grad_x = tl.sum(grad_angle * wx - pull * dx, 1)
+        grad_y = tl.sum(grad_angle * wy - pull * dy, 1)
+        grad_z = tl.sum(grad_angle * wz - pull * dz, 1)
+        _add_vectors(grad_points, index, index < rows, grad_x, grad_y, grad_z)
+    _add_vectors(grad_weight, filters, exists, tl.sum(grad_wx, 0), tl.sum(grad_wy, 0), tl.sum(grad_wz, 0))
+    _add_vectors(grad_mu, filters, exists, tl.sum(grad_mx, 0), tl.sum(grad_my, 0), tl.sum(grad_mz, 0))
+    tl.atomic_add(grad_bias + filters, tl.sum(grad_phase, 0), exists, sem="relaxed")
+    tl.atomic_add(grad_gamma + filters, -0.5 * tl.sum(grad_width, 0), exists, sem="relaxed")

@@ -36,7 +36,7 @@ WEIGHTS = Tiles(128, 128, 64, 8, 3)
 
 
 class PackedLayers:
-    """The parameters of a network in one tensor, and its narrow copies.
+    """The parameters of a network in one tensor, and its 16-bit copies.
 
     A step packs each network once, so that its calls add up one gradient instead of one per parameter.
     """
@@ -74,12 +74,12 @@ class _Perceptron(torch.autograd.Function):
     @staticmethod
     def forward(ctx: Any, x: Tensor, _: Tensor, part: Tensor | None, layers: PackedLayers, slope: float) -> Tensor:
         inputs = []
-        for number, (narrow, exact) in enumerate(zip(layers.forward, layers.exact, strict=True)):
+        for number, (half, exact) in enumerate(zip(layers.forward, layers.exact, strict=True)):
             inputs.append(x)
             is_hidden = number < len(layers.exact) - 1
-            out = x.new_empty(len(x), len(narrow.weight), dtype=ACTIVATION if is_hidden else torch.float32)
+            out = x.new_empty(len(x), len(half.weight), dtype=ACTIVATION if is_hidden else torch.float32)
             addend = exact.bias[None] if exact.bias is not None else part
-            _layer(x, narrow.weight.T, out, FORWARD, slope if is_hidden else None, addend=addend)
+            _layer(x, half.weight.T, out, FORWARD, slope if is_hidden else None, addend=addend)
             x = out
         ctx.save_for_backward(*inputs)
         ctx.layers, ctx.slope, ctx.rays = layers, slope, 0 if part is None else len(part)
@@ -88,18 +88,18 @@ class _Perceptron(torch.autograd.Function):
     @staticmethod
     @once_differentiable
     def backward(ctx: Any, grad: Tensor) -> tuple[Tensor | None, ...]:
-        of_values, of_part = torch.zeros_like(ctx.layers.values), None
-        steps = enumerate(zip(ctx.saved_tensors, ctx.layers.backward, ctx.layers.unpacked(of_values), strict=True))
-        for number, (x, narrow, gradients) in reversed(list(steps)):
+        grad_values, grad_part = torch.zeros_like(ctx.layers.values), None
+        steps = enumerate(zip(ctx.saved_tensors, ctx.layers.backward, ctx.layers.unpacked(grad_values), strict=True))
+        for number, (x, half, gradients) in reversed(list(steps)):
             if gradients.bias is None:
-                of_part = grad.unflatten(0, (ctx.rays, -1)).sum(1, dtype=torch.float32)
+                grad_part = grad.unflatten(0, (ctx.rays, -1)).sum(1, dtype=torch.float32)
             _add_gradients(x, grad, gradients)
             if number == 0 and not ctx.needs_input_grad[0]:
-                return None, of_values, of_part, None, None
-            of_x = torch.empty_like(x, dtype=GRADIENT if number else x.dtype)
-            _layer(grad, narrow.weight, of_x, BACKWARD, ctx.slope if number else None, gate=x if number else None)
-            grad = of_x
-        return grad, of_values, of_part, None, None
+                return None, grad_values, grad_part, None, None
+            grad_x = torch.empty_like(x, dtype=GRADIENT if number else x.dtype)
+            _layer(grad, half.weight, grad_x, BACKWARD, ctx.slope if number else None, gate=x if number else None)
+            grad = grad_x
+        return grad, grad_values, grad_part, None, None
 
 
 def _side(size: int, largest: int) -> int:
@@ -227,8 +227,8 @@ def _add_gradients(x: Tensor, grad: Tensor, into: Layer) -> None:
 def _gradients_kernel(
     x: tl.tensor,
     grad: tl.tensor,
-    of_weight: tl.tensor,
-    of_bias: tl.tensor,
+    grad_weight: tl.tensor,
+    grad_bias: tl.tensor,
     rows: tl.tensor,
     ROWS_PER_PROGRAM: tl.constexpr,
     x_row_stride: tl.tensor,
@@ -253,10 +253,10 @@ def _gradients_kernel(
         left = tl.load(x + left_at, (row[None, :] < rows) & (source[:, None] < INPUTS), other=0.0)
         right = tl.load(grad + right_at, (row[:, None] < rows) & (target[None, :] < OUTPUTS), other=0.0)
         total = tl.dot(left.to(TYPE), right.to(TYPE), total)
-        if of_bias is not None:
+        if grad_bias is not None:
             sums += right
     inside = (source[:, None] < INPUTS) & (target[None, :] < OUTPUTS)
-    tl.atomic_add(of_weight + target[None, :] * INPUTS + source[:, None], total, inside, sem="relaxed")
-    if of_bias is not None:
+    tl.atomic_add(grad_weight + target[None, :] * INPUTS + source[:, None], total, inside, sem="relaxed")
+    if grad_bias is not None:
         written = tl.where(tl.program_id(0) == 0, OUTPUTS, 0)  # by one of the programs that read the same gradients
-        tl.atomic_add(of_bias + target, tl.sum(sums, 0), target < written, sem="relaxed")
+        tl.atomic_add(grad_bias + target, tl.sum(sums, 0), target < written, sem="relaxed")

@@ -9,7 +9,6 @@ from torch import Tensor
 from torch.autograd.function import once_differentiable
 
 TILE_POINTS, WARPS = 16, 4
-COPIES = 1
 
 
 def rectified_sum(table: Tensor, rows: Tensor, weights: Tensor, slope: float) -> Tensor:
@@ -30,21 +29,9 @@ class _RectifiedSum(torch.autograd.Function):
     @once_differentiable
     def backward(ctx: Any, grad: Tensor) -> tuple[Tensor | None, ...]:
         table, rows, weights, out = ctx.saved_tensors
-        of_table, of_weights = table.new_zeros(COPIES, *table.shape), torch.empty_like(weights)
-        _launch(
-            _backward_kernel,
-            ctx.slope,
-            table,
-            rows,
-            weights,
-            out,
-            grad.contiguous(),
-            of_table,
-            of_weights,
-            table.numel(),
-            COPIES,
-        )
-        return of_table.sum(0) if COPIES > 1 else of_table[0], None, of_weights, None
+        grad_table, grad_weights = torch.zeros_like(table), torch.empty_like(weights)
+        _launch(_backward_kernel, ctx.slope, table, rows, weights, out, grad.contiguous(), grad_table, grad_weights)
+        return grad_table, None, grad_weights, None
 
 
 def _launch(kernel: Any, slope: float, table: Tensor, rows: Tensor, *others: Any) -> None:
@@ -84,10 +71,8 @@ def _backward_kernel(
     weights: tl.tensor,
     out: tl.tensor,
     grad: tl.tensor,
-    of_table: tl.tensor,
-    of_weights: tl.tensor,
-    size: tl.tensor,
-    COPIES: tl.constexpr,
+    grad_table: tl.tensor,
+    grad_weights: tl.tensor,
     points: tl.tensor,
     SLOPE: tl.constexpr,
     TERMS: tl.constexpr,
@@ -98,13 +83,12 @@ def _backward_kernel(
     index = (tl.program_id(0) * TILE_POINTS + tl.arange(0, TILE_POINTS)).to(tl.int64)
     point, column = index[:, None], tl.arange(0, TILE_WIDTH)[None, :]
     inside = (point < points) & (column < WIDTH)
-    of_table += tl.program_id(0) % COPIES * (size // WIDTH) * WIDTH
-    of_total = tl.load(grad + point * WIDTH + column, inside, other=0.0)
-    of_total = tl.where(tl.load(out + point * WIDTH + column, inside, other=0.0) > 0, of_total, of_total * SLOPE)
+    grad_total = tl.load(grad + point * WIDTH + column, inside, other=0.0)
+    grad_total = tl.where(tl.load(out + point * WIDTH + column, inside, other=0.0) > 0, grad_total, grad_total * SLOPE)
     for term in tl.static_range(TERMS):
         at = term * points + index
         row = tl.load(rows + at, index < points, other=0)[:, None]
         weight = tl.load(weights + at, index < points, other=0.0)[:, None]
         values = tl.load(table + row * WIDTH + column, inside, other=0.0)
-        tl.store(of_weights + at, tl.sum(values * of_total, 1), index < points)
-        tl.atomic_add(of_table + row * WIDTH + column, weight * of_total, inside, sem="relaxed")
+        tl.store(grad_weights + at, tl.sum(values * grad_total, 1), index < points)
+        tl.atomic_add(grad_table + row * WIDTH + column, weight * grad_total, inside, sem="relaxed")

@@ -65,8 +65,8 @@ class Bundler:
     def __init__(self, scheduler: Any, size: int, rules: Collection[str], partitions: Partitions | None) -> None:
         self._scheduler, self._size, self._rules, self._partitions = scheduler, size, rules, partitions
         self._bundles: dict[Any, Sequence[Any]] = {}  # the members of the selected ones, by their first member
-        self._limited: dict[Any, Mapping[str, Any]] = {}  # what the other members would count against limits
-        self._kinds_after = functools.cache(self._find_kinds_after)
+        self._saved_resources: dict[Any, Mapping[str, Any]] = {}  # of further members, restored on a retry
+        self._downstream_kinds = functools.cache(self._find_downstream_kinds)
         executor = scheduler._executor
         self._select, self._run_jobs = scheduler.job_selector, executor.run_jobs
         self._succeed, self._fail = executor.report_job_success, executor.report_job_error
@@ -74,24 +74,29 @@ class Bundler:
         executor.report_job_success, executor.report_job_error = self.report_success, self.report_error
 
     def select(self, ready: Collection[Any]) -> list[Any]:
-        """The jobs to start. Only a bundle's first member counts against ``--jobs`` and ``--resources gpu=N``."""
+        """The jobs to start. Only a bundle's first member counts against ``--jobs`` and ``--resources gpu=N``.
+
+        An incomplete bundle waits while upstream jobs can still add members.
+        """
         alone, by_kind = list[Any](), defaultdict[Kind, list[Any]](list)
         for job in ready:
-            if job.attempt > 1 and job in self._limited:
-                job._scheduler_resources = self._limited.pop(job)
+            if job.attempt > 1 and job in self._saved_resources:
+                job._scheduler_resources = self._saved_resources.pop(job)
             (by_kind[kind] if (kind := self._kind(job)) else alone).append(job)
-        busy = [job for job in (*self._scheduler.running, *alone) if job.is_group() or rule_of(job) not in self._rules]
+        upstream = [
+            job for job in (*self._scheduler.running, *alone) if job.is_group() or rule_of(job) not in self._rules
+        ]
         self._bundles = {
             members[0]: members
             for kind, jobs in by_kind.items()
             for members in itertools.batched(sorted(jobs, key=lambda job: job.jobid), self._size, strict=False)
-            if len(members) == self._size or not any(kind in self._kinds_after(job) for job in busy)
+            if len(members) == self._size or not any(kind in self._downstream_kinds(job) for job in upstream)
         }
         candidates = {*alone, *self._bundles}
         selected = list(self._select(candidates)) if candidates else []
         others = [job for first in selected for job in self._bundles.get(first, ())[1:]]
         for job in others:
-            self._limited[job], job._scheduler_resources = job.scheduler_resources, {}
+            self._saved_resources[job], job._scheduler_resources = job.scheduler_resources, {}
         return selected + others
 
     def _kind(self, job: Any) -> Kind | None:
@@ -100,7 +105,7 @@ class Bundler:
             return None
         return (job.rule.name, job.wildcards.preset) if requested_gpus(job.resources)[0] == 1 else None
 
-    def _find_kinds_after(self, job: Any) -> frozenset[Kind]:
+    def _find_downstream_kinds(self, job: Any) -> frozenset[Kind]:
         """The kinds of the fits that wait for a job. A bundle with free places waits for them."""
         dag = self._scheduler.workflow.dag
         later = dag.bfs(dag.depending, *(job if job.is_group() else [job]))

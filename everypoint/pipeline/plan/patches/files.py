@@ -17,14 +17,14 @@ from snakemake.io import ancient, flag, is_flagged, remove_flag
 from everypoint.pipeline.plan.rule_names import our_name, rule_of
 from everypoint.pipeline.stages.framework.declaration import all_stages
 
-OF_THE_USER = "everypoint_users_file"  # a flag of inputs
+USER_INPUT_FLAG = "everypoint_users_file"  # a flag of inputs
 PUBLISHING = ("publish_file", "publish_folder")  # rules whose outputs are documented paths
 STATISTICS = "filter.json"  # of an intermediate result, which the report shows
 
 
 def users_file(path: str) -> Any:
     """An input whose time does not count. Snakemake does not wait for it, and the job explains if it is missing."""
-    return flag(ancient(path), OF_THE_USER)
+    return flag(ancient(path), USER_INPUT_FLAG)
 
 
 def protect_outputs(before_report: Callable[[], None]) -> None:
@@ -63,14 +63,14 @@ def tolerate_missing_inputs() -> None:
                 raise
 
     module.Job.prepare = prepare_job
-    module.wait_for_files = lambda files, **options: wait_for_files(_of_jobs(files), **options)
-    module.Job.get_wait_for_files = lambda job, **options: _of_jobs(awaited(job, **options))
-    of_group = module.GroupJob.get_wait_for_files
-    module.GroupJob.get_wait_for_files = lambda group: _of_jobs(of_group(group))
+    module.wait_for_files = lambda files, **options: wait_for_files(_without_user_inputs(files), **options)
+    module.Job.get_wait_for_files = lambda job, **options: _without_user_inputs(awaited(job, **options))
+    awaited_by_group = module.GroupJob.get_wait_for_files
+    module.GroupJob.get_wait_for_files = lambda group: _without_user_inputs(awaited_by_group(group))
 
 
-def _of_jobs(files: Iterable[Any]) -> list[Any]:
-    return [file for file in files if not is_flagged(file, OF_THE_USER)]
+def _without_user_inputs(files: Iterable[Any]) -> list[Any]:
+    return [file for file in files if not is_flagged(file, USER_INPUT_FLAG)]
 
 
 def keep_documented_files(workflow: Any) -> None:

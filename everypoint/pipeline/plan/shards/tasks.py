@@ -24,7 +24,7 @@ from everypoint.data.video.datasets.registry import reader_of, with_protocol_siz
 from everypoint.data.video.paths import is_image_name, names_in
 from everypoint.data.video.sources.content import content_of
 from everypoint.data.video.sources.discover import Entry
-from everypoint.data.video.sources.source_files import unread_names
+from everypoint.data.video.sources.source_files import names_excluded_from_hash
 from everypoint.dataset.layout import FAILED, UNFINISHED
 from everypoint.pipeline.plan.lists.selection import options_of, with_clocks
 from everypoint.pipeline.stages.chain import Chain
@@ -79,7 +79,7 @@ class Task(NamedTuple):
         try:
             if own := part_content(self.entry, FramesOptions.model_validate(self.options.frames)):
                 return own + content_of(self.inputs[1:]) + self.excerpts  # the first input is the source
-            return content_of(self.inputs, skipped=unread_names(self.entry)) + self.excerpts
+            return content_of(self.inputs, skipped=names_excluded_from_hash(self.entry)) + self.excerpts
         except OSError:  # a folder that may not be listed, which the worker explains
             return ""
 

@@ -23,7 +23,7 @@ from everypoint.config.trackers import Preset, parse_preset
 from everypoint.config.user import Config
 from everypoint.data.video.cache import stamp_of
 from everypoint.data.video.sources.discover import Entry
-from everypoint.data.video.sources.source_files import source_files, unread_names
+from everypoint.data.video.sources.source_files import names_excluded_from_hash, source_files
 from everypoint.errors import InputError, ResourceError, shown, some
 from everypoint.pipeline.jobs.job import Job, add_job_flags, job_of
 from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step
@@ -169,7 +169,7 @@ class Command:
         inputs = self._input_keys
         if state and self._reads_source:
             content, snapshot, has_end = state
-            paths, skipped = source_files(step.entry), unread_names(step.entry)
+            paths, skipped = source_files(step.entry), names_excluded_from_hash(step.entry)
             ExpectedFiles(paths, content, Path(CACHE), snapshot, has_end, skipped).check()
         step.video.shot = shot_of(inputs)
         # The plan has chosen among the variants of a key, so take the one that it has named.

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from everypoint.base.artifacts import atomic, locks
-from everypoint.base.artifacts.runs.edits import WRITTEN, foreign_files, move_aside, written_by
+from everypoint.base.artifacts.runs.edits import WRITTEN, foreign_files, move_aside, recorded_hashes
 from everypoint.base.artifacts.runs.key import EARLIER, KEY_FILE, UNFINISHED, Key, files_in, load_key
 from everypoint.base.artifacts.runs.result import KEYED, documented_path, with_other_keys
 from everypoint.base.artifacts.runs.store import Store, is_intact
@@ -71,9 +71,12 @@ def withdraw(stage: Stage, target: Path, store: Store) -> None:
 
 
 def _clear(stage: Stage, target: Path, store: Store, new: Key | None = None) -> None:
-    """Make room in a documented folder for a ``new`` result, or empty it. No content is lost that only it has."""
+    """Delete the published files that ``new`` does not replace.
+
+    Expensive results are first copied to the store, and edited files are moved aside.
+    """
     former, coming = load_key(target / KEY_FILE), new.files if new else {}
-    listed = {*(former.files if former else ()), *written_by(former).values(), *coming, *stage.outputs}
+    listed = {*(former.files if former else ()), *recorded_hashes(former).values(), *coming, *stage.outputs}
     subfolders = {name.partition("/")[0] for name in listed if "/" in name}
     stored = files_in(target, stage.stored)
     names = {*listed, *stored, *files_in(target, subfolders)}
@@ -82,10 +85,12 @@ def _clear(stage: Stage, target: Path, store: Store, new: Key | None = None) -> 
     except ResourceError:  # the store is read-only or full, so only a keyed folder can have another link
         only_here = [target / name for name in stored if (target / name).stat().st_nlink == 1]
         move_aside(only_here, _video_folder(stage, target))
-    safe = {CHECKED_WHEN_READ, *(stored if former is None and stage.result in stored else ())}
-    move_aside(foreign_files(target, names - safe, former, new), _video_folder(stage, target))
-    # Unfinished, for a process that is killed now. The next one must still know which files are ours.
-    Key((new or former or Key(UNFINISHED)).digest, options={WRITTEN: written_by(former, new)}).save(target / KEY_FILE)
+    unchecked = {CHECKED_WHEN_READ, *(stored if former is None and stage.result in stored else ())}
+    move_aside(foreign_files(target, names - unchecked, former, new), _video_folder(stage, target))
+    # Mark the folder as unfinished but keep the hashes, so that a run after a crash recognises our files.
+    Key((new or former or Key(UNFINISHED)).digest, options={WRITTEN: recorded_hashes(former, new)}).save(
+        target / KEY_FILE
+    )
     for name in names - coming.keys():
         (path := target / name).unlink(missing_ok=True)
         with contextlib.suppress(OSError):  # it stops at the target, which has the key's file
