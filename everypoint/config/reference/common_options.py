@@ -24,6 +24,7 @@ IN_GUIDES = [
     "depth.weights",
     "features.kind",
     "features.model",
+    "features.precision",
     "features.weights",
     "flow",
     "flow.batch",

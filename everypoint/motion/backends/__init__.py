@@ -1,58 +1,11 @@
-"""How a training step is computed. :func:`choose` is the only place that decides it.
+"""How a training step is computed.
 
 The methods are plain torch, with some functions marked as operations (:mod:`everypoint.motion.layers.operations`).
 
+``choice``   is the only place that chooses a back end.
 ``base``     runs the operations as they are written, on any device.
 ``cuda``     compiles them, and gives the hidden layers 16 bits through the ``kernels``.
 ``check``    compares the two at the start of a fit.
 
 On CUDA, the step of either back end is then recorded as a graph (:mod:`everypoint.motion.training.cuda_graph`).
 """
-
-import logging
-
-import torch
-
-from everypoint.config.optimize import LONG_FIT_STEPS, OptimizeOptions
-from everypoint.errors import ResourceError, first_line
-from everypoint.motion.backends.base import Backend
-from everypoint.motion.backends.check import Trial, deviations
-from everypoint.motion.backends.cuda import Cuda
-
-logger = logging.getLogger(__name__)
-
-
-def plain(options: OptimizeOptions, device: torch.device) -> Backend:
-    """The back end that works everywhere."""
-    return Backend(options.matmul if device.type == "cuda" else "float32")
-
-
-def choose(options: OptimizeOptions, device: torch.device, trial: Trial) -> Backend:
-    """The back end for a fit. That for CUDA must compile, and agree with the plain one on ``trial``.
-
-    Otherwise the plain one follows after a warning, or a :class:`ResourceError` if ``optimize.compile`` is ``always``.
-    """
-    pays = device.type == "cuda" and options.steps >= LONG_FIT_STEPS
-    if options.compile == "never" or (options.compile == "auto" and not pays):
-        return plain(options, device)
-    fast = Cuda(options.matmul, half_precision=options.precision == "auto")
-    complaint = _complaint(fast, trial) if device.type == "cuda" else f"it needs CUDA, but the device is {device.type}"
-    if complaint is None:
-        logger.info("the compiled step in %s agrees with the plain one", fast.arithmetic)
-        return fast
-    if options.compile == "always":
-        raise ResourceError("the compiled step cannot be used", complaint, "set optimize.compile: auto")
-    logger.warning("the fit goes on with the slower plain step, since the compiled one cannot be used: %s", complaint)
-    return plain(options, device)
-
-
-def _complaint(backend: Backend, trial: Trial) -> str | None:
-    """Why a back end must not be used; None if it may."""
-    logger.info("compiling the step")
-    try:
-        return deviations(backend, trial).complaint
-    except torch.OutOfMemoryError:  # the plain step needs more
-        raise
-    except Exception as error:  # compilers raise many types, and a fault of the model recurs in the plain step
-        logger.debug("the compiled step has failed", exc_info=error)
-        return f"it does not compile here ({first_line(error)})"

@@ -12,7 +12,7 @@ from torch import Tensor, nn
 from everypoint.base.numerics.reproducible import subnormals_flushed
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.errors import ResourceError, first_line
-from everypoint.motion import backends
+from everypoint.motion.backends import choice
 from everypoint.motion.backends.check import Trial
 from everypoint.motion.inference.pixel_map import PixelMap
 from everypoint.motion.training import schedules
@@ -73,7 +73,7 @@ class Trainer:
         self.rates: Sequence[float] = self._base_rates  # of the last step
         self.plugins = TrainingPlugins(options, sampler, model)
         self.last_phase: Any = None
-        self.backend = backends.plain(options, self.device)
+        self.backend = choice.plain(options, self.device)
         self.captured = captured_step(self._from_tensors, self.plugins.capture(), self.device)  # None: no graphs
 
     # ------------------------------------------------------------------------------------------------ the step
@@ -142,7 +142,7 @@ class Trainer:
 
     def accelerate(self) -> None:
         """Change to a faster back end, if the options ask for one and it passes its check on :meth:`trial`."""
-        self.backend = backends.choose(self.options, self.device, self.trial())
+        self.backend = choice.choose(self.options, self.device, self.trial())
 
     def trial(self) -> Trial:
         """The losses on which back ends are compared: those of the last step, for the first batch."""

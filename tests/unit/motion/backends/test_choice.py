@@ -7,8 +7,9 @@ import torch
 
 from everypoint.config.optimize import LONG_FIT_STEPS, OptimizeOptions
 from everypoint.errors import ResourceError
-from everypoint.motion import backends
-from everypoint.motion.backends.check import Trial
+from everypoint.motion.backends import choice
+from everypoint.motion.backends.base import Backend
+from everypoint.motion.backends.check import Trial, deviations
 from everypoint.motion.layers.operations import operation, run_by
 from tests.unit.motion.training.made import same_state
 from tests.unit.motion.training.test_no_sync import trainer_of
@@ -50,7 +51,7 @@ def compile_by(monkeypatch):
 )
 def test_the_choice(options, device, kind, arithmetic, compile_by, caplog):
     compile_by(faithful)
-    chosen = backends.choose(OptimizeOptions(**{"steps": LONG_FIT_STEPS} | options), device, trial())
+    chosen = choice.choose(OptimizeOptions(**{"steps": LONG_FIT_STEPS} | options), device, trial())
     assert (type(chosen).__name__, chosen.arithmetic) == (kind, arithmetic)
     assert not [record for record in caplog.records if record.levelno >= logging.WARNING]
 
@@ -74,29 +75,29 @@ FAULTS = {
 @pytest.mark.parametrize("reason", FAULTS)
 def test_a_faulty_step_is_explained_and_not_used(reason, compile_by, caplog):
     compile_by(FAULTS[reason])
-    chosen = backends.choose(OptimizeOptions(steps=LONG_FIT_STEPS), CUDA, trial())
-    assert (type(chosen), chosen.arithmetic) == (backends.Backend, "float32")
+    chosen = choice.choose(OptimizeOptions(steps=LONG_FIT_STEPS), CUDA, trial())
+    assert (type(chosen), chosen.arithmetic) == (Backend, "float32")
     (warning,) = [record.message for record in caplog.records if record.levelno == logging.WARNING]
     assert warning.endswith(reason)
     with pytest.raises(ResourceError, match="set optimize.compile: auto") as raised:
-        backends.choose(OptimizeOptions(compile="always"), CUDA, trial())
+        choice.choose(OptimizeOptions(compile="always"), CUDA, trial())
     assert raised.value.why == reason
 
 
 def test_a_cpu_refuses_to_compile():
     with pytest.raises(ResourceError, match="it needs CUDA"):
-        backends.choose(OptimizeOptions(compile="always"), CPU, trial())
+        choice.choose(OptimizeOptions(compile="always"), CPU, trial())
 
 
 @pytest.mark.slow_repeats
 @pytest.mark.parametrize("name", ["cadex", "omnimotion", "omnimotion-lite", "omnimotion-depth", "omnimotion-fast"])
 def test_the_check_changes_nothing_of_the_fit(name):
-    class Faithful(backends.Backend):
+    class Faithful(Backend):
         def step(self):
             return run_by(faithful)
 
     checked, unchecked = trainer_of(name), trainer_of(name)
-    found = backends.deviations(Faithful("float32"), checked.trial())
+    found = deviations(Faithful("float32"), checked.trial())
     assert max(found.loss.error, found.gradient.error) < 1e-6
     for step in range(2):
         assert same_state(checked.step(step), unchecked.step(step))
