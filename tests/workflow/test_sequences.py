@@ -332,7 +332,7 @@ def check_sequence(mode, seed):
             assert not mode.has(name, states[name]), f"{name} was computed twice: {story}"
         for name, state in states.items():
             mode.note(name, state, trouble)
-        assert not editor.has_lost_an_edit(), story
+        assert not editor.has_lost_an_edit(), f"an edit is lost: {story}"
         if isinstance(mode, PerVideo) and mode.has_started:
             assert_current_or_absent(mode, project, story, is_mistake=trouble == "mistake")
 

@@ -82,8 +82,7 @@ def _clear(stage: Stage, target: Path, store: Store, new: Key | None = None) -> 
     except ResourceError:  # the store is read-only or full, so only a keyed folder can have another link
         only_here = [target / name for name in stored if (target / name).stat().st_nlink == 1]
         move_aside(only_here, _video_folder(stage, target))
-    safe = {CHECKED_WHEN_READ, *(stored if former is None and stage.result in stored else ())}
-    move_aside(foreign_files(target, names - safe, former, new), _video_folder(stage, target))
+    move_aside(foreign_files(target, names - {CHECKED_WHEN_READ}, former, new), _video_folder(stage, target))
     # Unfinished, for a process that is killed now. The next one must still know which files are ours.
     Key((new or former or Key(UNFINISHED)).digest, options={WRITTEN: written_by(former, new)}).save(target / KEY_FILE)
     for name in names - coming.keys():
