@@ -85,12 +85,10 @@ def _clear(stage: Stage, target: Path, store: Store, new: Key | None = None) -> 
     except ResourceError:  # the store is read-only or full, so only a keyed folder can have another link
         only_here = [target / name for name in stored if (target / name).stat().st_nlink == 1]
         move_aside(only_here, _video_folder(stage, target))
-    unchecked = {CHECKED_WHEN_READ, *(stored if former is None and stage.result in stored else ())}
-    move_aside(foreign_files(target, names - unchecked, former, new), _video_folder(stage, target))
+    move_aside(foreign_files(target, names - {CHECKED_WHEN_READ}, former, new), _video_folder(stage, target))
     # Mark the folder as unfinished but keep the hashes, so that a run after a crash recognises our files.
-    Key((new or former or Key(UNFINISHED)).digest, options={WRITTEN: recorded_hashes(former, new)}).save(
-        target / KEY_FILE
-    )
+    unfinished = Key((new or former or Key(UNFINISHED)).digest, options={WRITTEN: recorded_hashes(former, new)})
+    unfinished.save(target / KEY_FILE)
     for name in names - coming.keys():
         (path := target / name).unlink(missing_ok=True)
         with contextlib.suppress(OSError):  # it stops at the target, which has the key's file
