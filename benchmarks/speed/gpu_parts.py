@@ -13,7 +13,12 @@ from benchmarks.speed.gpu import ROW
 
 type Rows = Iterator[tuple[str, str]]
 
-TESTS = ("tests/gpu", "tests/unit/base/numerics/test_numerics.py", "tests/unit/motion/omnimotion/test_nvp.py")
+TESTS = (
+    "tests/gpu",
+    "tests/unit/motion/backends",
+    "tests/unit/base/numerics/test_numerics.py",
+    "tests/unit/motion/omnimotion/test_nvp.py",
+)
 PLAIN_REPEATS, FAST_REPEATS = 20, 200  # timed steps per phase
 
 

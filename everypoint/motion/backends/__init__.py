@@ -4,7 +4,7 @@ The methods are plain torch, with some functions marked as operations (:mod:`eve
 
 ``choice``   is the only place that chooses a back end.
 ``base``     runs the operations as they are written, on any device.
-``cuda``     compiles them, and gives the hidden layers 16 bits through the ``kernels``.
+``cuda``     compiles them (``compiling``), and gives the hidden layers 16 bits (``half``).
 ``check``    compares the two at the start of a fit.
 
 On CUDA, the step of either back end is then recorded as a graph (:mod:`everypoint.motion.training.cuda_graph`).

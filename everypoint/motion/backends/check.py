@@ -79,8 +79,8 @@ def deviations(backend: Backend, trial: Trial) -> Deviations:
 
 
 def _leaf(tensor: Tensor) -> Tensor:
-    """A tensor without its history."""
-    return tensor.detach().requires_grad_(tensor.requires_grad)
+    """A tensor without its history. A parameter stays one, or the first real step would compile again."""
+    return tensor if tensor.is_leaf else tensor.detach().requires_grad_()
 
 
 def _is_half(tensor: Tensor) -> bool:

@@ -1,4 +1,4 @@
-"""Marks the functions of a training step that a back end may compile, or replace by a kernel.
+"""Marks the functions of a training step that a back end may compile, or replace by a 16-bit form.
 
 A method is written in plain torch, and never asks how it runs. See :mod:`everypoint.motion.backends`.
 """

@@ -1,4 +1,4 @@
-"""Each Triton kernel against its plain form in float64, in values and gradients."""
+"""Each 16-bit operation against its plain form in float64, in values and gradients."""
 
 import itertools
 
@@ -7,21 +7,17 @@ import torch
 
 from everypoint.motion.backends.cuda import Cuda
 from everypoint.motion.layers.gabor import Gabor, gabor_filter
-from everypoint.motion.layers.grids import rectified_sum
 from everypoint.motion.layers.linear import Layer, perceptron
-from tests.gpu.triton_device import DEVICE, INTERPRETED, MARKS
-
-pytestmark = MARKS
 
 
 @pytest.fixture
-def normal():
+def normal(device):
     generator = torch.Generator().manual_seed(0)
-    return lambda *shape: torch.randn(shape, generator=generator).to(DEVICE)
+    return lambda *shape: torch.randn(shape, generator=generator).to(device)
 
 
 def errors(function, tensors, normal):
-    """The relative error of the kernel's result, and the largest one of its gradients."""
+    """The relative error of the 16-bit result, and the largest one of its gradients."""
     narrow = [tensor.clone().requires_grad_() for tensor in tensors]
     exact = [tensor.double().requires_grad_() for tensor in tensors]
     with Cuda("float32", half_precision=True).step():
@@ -40,7 +36,7 @@ def errors(function, tensors, normal):
     ("rays", "samples", "widths", "shared", "slope"),
     [
         (40, 32, (18, 256, 256, 256, 256, 2), 1, 0.01),  # a coupling of OmniMotion
-        (131, 5, (9, 200, 5), 0, 0.0),  # its affine map, in sizes that no tile divides
+        (131, 5, (9, 200, 5), 0, 0.0),  # its affine map
         (777, 1, (56, 28, 10), None, 0.01),  # a coupling of CaDeX++
     ],
 )
@@ -60,13 +56,15 @@ def test_perceptron(rays, samples, widths, shared, slope, normal):
     assert gradient < 0.05  # rounding flips one rectifier in some thousands, and the error is the root of that share
 
 
-@pytest.mark.skipif(INTERPRETED, reason="numpy multiplies the last rows of a tile in another order")
-def test_a_row_has_the_same_bits_in_any_batch(normal):
-    """A coupling is invertible only if its network answers equally in both directions."""
-    layers = [Layer(normal(64, 18), normal(64)), Layer(normal(2, 64), normal(2))]
-    x = normal(400, 18)
+def test_tiny_gradients_do_not_underflow(normal):
+    """They would in float16, whose smallest number is 6e-8."""
+    first, last = Layer(normal(64, 18).requires_grad_(), normal(64)), Layer(normal(2, 64), normal(2))
     with Cuda("float32", half_precision=True).step():
-        assert torch.equal(perceptron(x, layers, 0.01)[37:300], perceptron(x[37:300].clone(), layers, 0.01))
+        total = perceptron(normal(400, 18), [first, last], 0.01).sum()
+    (usual,) = torch.autograd.grad(total, first.weight, retain_graph=True)
+    (tiny,) = torch.autograd.grad(total * 2**-40, first.weight)
+    assert usual.count_nonzero() == usual.numel()
+    assert torch.equal(tiny * 2**40, usual)
 
 
 @pytest.mark.parametrize(("rows", "filters", "has_gain"), [(300, 512, True), (515, 72, False)])
@@ -78,11 +76,3 @@ def test_gabor_filter(rows, filters, has_gain, normal):
     gain = [normal(rows, 1, filters)] if has_gain else []
     value, gradient = errors(filtered, [normal(rows, 1, 3) / 2, *parameters, *gain], normal)
     assert max(value, gradient) < 2**-8  # the result and its gradient are rounded to 8 bits, and nothing else is
-
-
-@pytest.mark.parametrize(("points", "width"), [(1000, 56), (37, 5)])
-def test_rectified_sum(points, width, normal):
-    rows = (normal(9, points).abs() * 10).long().clamp(max=29)  # many points share a row
-    given = [normal(30, width), normal(9, points)]
-    value, gradient = errors(lambda table, weights: rectified_sum(table, rows, weights, 0.01), given, normal)
-    assert max(value, gradient) < 1e-5
