@@ -16,6 +16,7 @@ from everypoint.config.presets import load_preset
 CLIP = SHARED / "data" / "whole" / "judo"
 FIRST_JOBS = ("flow", "features", "matches")
 SEEDS = [0, 1, 2]
+TINY_BATCH = {"model": {"sampler": {"pairs": 2, "points": 4}}}
 DINO = {"features": {"weights": "timm-dino-vits16"}}  # timm's copy of the authors' weights, which has a hash
 
 
@@ -26,7 +27,7 @@ def _run(name: str, config: dict[str, Any], device: str, *, tiny: bool, further:
     shutil.copy(CLIP.with_suffix(".annotations.npz"), work / "videos")
     config = config | {"videos": str(work / "videos"), "device": device, "frames": {"resize": [256, 256]}}
     if tiny:
-        few = {"optimize": {"steps": 6}, "model": {"sampler": {"pairs": 2, "points": 4}}}
+        few = TINY_BATCH | {"optimize": {"steps": 6}}
         config |= {"frames": {"resize": [128, 128], "max_frames": 3}, "overrides": config["overrides"] | {"all": few}}
     os.environ["TORCHINDUCTOR_CACHE_DIR"] = str(work / "compiled")  # as in a user's first run
     return run_workflow(work, config, processors(), further)

@@ -46,7 +46,7 @@ def tests(_: Settings) -> Rows:
 
 
 def _step_times(name: str, settings: Settings, repeats: int, **optimize: Any) -> step.StepTimes:
-    small = {"model": {"sampler": {"pairs": 2, "points": 4}}} if settings.tiny else {}
+    small = gpu_chain.TINY_BATCH if settings.tiny else {}
     return step.measure(name, {name: small | {"optimize": optimize}}, settings.device, 1 if settings.tiny else repeats)
 
 

@@ -70,10 +70,9 @@ def measure(name: str, overrides: dict[str, Any], device: str, repeats: int) -> 
     with products_in(trainer.options.matmul, device):
         compiling = seconds_of(trainer.accelerate, device)
         for phase in phases(trainer):
-            run = functools.partial(_run_steps, trainer)
-            run(phase[:WARM_UP])
+            _run_steps(trainer, phase[:WARM_UP])
             timed = phase[WARM_UP : WARM_UP + repeats]
-            by_phase.append(1e3 * seconds_of(functools.partial(run, timed), device) / len(timed))
+            by_phase.append(1e3 * seconds_of(functools.partial(_run_steps, trainer, timed), device) / len(timed))
             minutes += by_phase[-1] * len(phase) / 60_000
     trainer.release()
     return StepTimes(by_phase, minutes, peak_memory(device), compiling, trainer.backend.arithmetic)

@@ -101,9 +101,9 @@ def _source_rows(
         uses += mask.valid
     by_uses = count_weights(np.arange(len(targets) + 1))  # as OmniMotion: pixels that few pairs have come first
     weights = upload(by_uses.astype(np.float32), order.device)[uses]
-    statistics = [torch.cat([total_and_least(weights * masks[j].valid), masks[j].counts]) for j in targets]
+    per_pair = [torch.cat([total_and_least(weights * masks[j].valid), masks[j].counts]) for j in targets]
     counts, tables = [], []
-    for j, (total, least, *classes) in zip(targets, torch.stack(statistics).tolist(), strict=True):
+    for j, (total, least, *classes) in zip(targets, torch.stack(per_pair).tolist(), strict=True):
         mask = masks.pop(j)
         chosen = draw(weights * mask.valid, order, limit, seed, (i, j), known=(total, least))
         counts.append(_PairCounts(*classes))

@@ -77,7 +77,7 @@ def model_tracks(model: VideoModel, queries: np.ndarray, frames: range | None = 
 
 def _spans(frames: range, length: int) -> list[range]:
     """Successive frames in ranges of at most ``length``."""
-    return [frames[first : first + length] for first in range(0, len(frames), length)]
+    return [frames[part] for part in batches(len(frames), length)]
 
 
 def _in_frames(model: VideoModel, anchor: Anchor, targets: range, parts: object) -> torch.Tensor:

@@ -10,7 +10,7 @@ from everypoint.base.numerics.transfers import free_bytes
 from everypoint.config.flow import CPU_BATCH, CPU_VOLUME_GIB, Raft, gaps_within
 
 MEMORY_SHARE = 0.5  # of a GPU's free memory, for one call
-MAX_PAIRS, MAX_PIXELS = 32, 2**23  # of a call; a GPU gains nothing from more
+MAX_PAIRS, MAX_PIXELS = 32, 2**23  # of a call
 FLOW_BYTES = 4  # per pixel of a stored flow
 GROUP_BYTES = 2**29  # of the flows that a group of sources keeps on the host, unless a CPU's group needs more
 
