@@ -29,7 +29,7 @@ NEEDS = (
     ("everypoint/applications/exports/* everypoint/data/points/*", "browser wine"),
     ("everypoint/evaluate/*", "accuracy pips wine"),
     ("everypoint/motion/training/*", "accuracy pips slurm wine"),
-    ("everypoint/motion/* everypoint/trackers/windows/*", "accuracy browser slurm"),
+    ("everypoint/motion/* everypoint/supervision/* everypoint/trackers/windows/*", "accuracy browser slurm"),
     ("everypoint/trackers/alignment/* everypoint/trackers/chaining/*", "accuracy"),
     ("everypoint/trackers/confidence/* everypoint/trackers/redetection/*", "accuracy"),
     ("everypoint/correspondences/flow/* everypoint/correspondences/features/*", "accuracy"),

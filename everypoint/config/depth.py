@@ -37,7 +37,7 @@ class ConstantDepth(DepthMethod):
     """One depth everywhere, for scenes of which nothing is known."""
 
     kind: Literal["constant"] = "constant"
-    implementation: ClassVar[str] = "everypoint.motion.inputs.depth.constant"
+    implementation: ClassVar[str] = "everypoint.supervision.depth.constant"
     needs_device: ClassVar[bool] = False
     has_outliers: ClassVar[bool] = False
 
@@ -51,7 +51,7 @@ class DepthFiles(DepthMethod):
     """Depth that you have: a folder with one file per frame, or one file for the whole video."""
 
     kind: Literal["file"] = "file"
-    implementation: ClassVar[str] = "everypoint.motion.inputs.depth.file"
+    implementation: ClassVar[str] = "everypoint.supervision.depth.file"
     needs_device: ClassVar[bool] = False
 
     folder: str | None = Field(
@@ -73,7 +73,7 @@ class DepthAnything(DepthMethod):
     """Depth Anything V2 small: relative depth, one scale per video. Needs the package transformers."""
 
     kind: Literal["depth-anything"] = "depth-anything"
-    implementation: ClassVar[str] = "everypoint.motion.inputs.depth.depth_anything"
+    implementation: ClassVar[str] = "everypoint.supervision.depth.depth_anything"
     network_cost: ClassVar[Cost] = Cost(seconds=4.0, megabytes=800.0)
 
     weights: Weights = Field(
@@ -89,7 +89,7 @@ class ZoeDepth(DepthMethod):
     """ZoeDepth K: metric depth, as OmniTrackFast uses it. Needs the package transformers."""
 
     kind: Literal["zoedepth"] = "zoedepth"
-    implementation: ClassVar[str] = "everypoint.motion.inputs.depth.zoedepth"
+    implementation: ClassVar[str] = "everypoint.supervision.depth.zoedepth"
     network_cost: ClassVar[Cost] = Cost(seconds=30.0, megabytes=3000.0)
 
     weights: Weights = Field("zoedepth-kitti", description="An asset's name, a weight file or a model's folder.")

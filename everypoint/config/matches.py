@@ -65,7 +65,7 @@ class MatchSource(Options):
 class Mutual(MatchSource):
     """Long-range matches: mutual nearest neighbours of ViT patches under OmniTrackFast's rules."""
 
-    implementation: ClassVar[str] = "everypoint.motion.inputs.sources.mutual"
+    implementation: ClassVar[str] = "everypoint.supervision.sources.mutual"
     seconds_per_megapixel: ClassVar[float] = 6.0
 
     features: Features = Field(
@@ -88,7 +88,7 @@ class Mutual(MatchSource):
 class XFeat(MatchSource):
     """Long-range matches of XFeat, a light network for key points and their descriptors."""
 
-    implementation: ClassVar[str] = "everypoint.motion.inputs.sources.xfeat"
+    implementation: ClassVar[str] = "everypoint.supervision.sources.xfeat"
     seconds_per_megapixel: ClassVar[float] = 3.0
 
     weights: Weights = Field("xfeat", description="An asset's name or the path of a weight file.")
@@ -123,7 +123,7 @@ class CotrackerOptions(Options):
 class CotrackerMatches(CotrackerOptions, MatchSource):
     """Tracks of CoTracker from a grid of points, checked by tracking back."""
 
-    implementation: ClassVar[str] = "everypoint.motion.inputs.sources.cotracker"
+    implementation: ClassVar[str] = "everypoint.supervision.sources.cotracker"
     whole_tracks: ClassVar[bool] = True
     seconds_per_megapixel: ClassVar[float] = 60.0
 
@@ -137,7 +137,7 @@ class CotrackerMatches(CotrackerOptions, MatchSource):
 class AllTrackerMatches(AllTrackerOptions, MatchSource):
     """Tracks of AllTracker from a grid of points."""
 
-    implementation: ClassVar[str] = "everypoint.motion.inputs.sources.alltracker"
+    implementation: ClassVar[str] = "everypoint.supervision.sources.alltracker"
     whole_tracks: ClassVar[bool] = True
     seconds_per_megapixel: ClassVar[float] = 200.0
 
@@ -150,7 +150,7 @@ class AllTrackerMatches(AllTrackerOptions, MatchSource):
 class PluginMatches(PluginOptions, MatchSource):
     """Tracks of another package's tracker from a grid of points. Its function gives the defaults."""
 
-    implementation: ClassVar[str] = "everypoint.motion.inputs.sources.plugin"
+    implementation: ClassVar[str] = "everypoint.supervision.sources.plugin"
     whole_tracks: ClassVar[bool] = True
 
     query_stride: PositiveInt = Field(8, description="Frames between those in which a grid of points starts.")
@@ -165,7 +165,7 @@ class PluginMatches(PluginOptions, MatchSource):
 class TrackFiles(MatchSource):
     """Tracks that you have in a file, made by another tracker or by everypoint."""
 
-    implementation: ClassVar[str] = "everypoint.motion.inputs.sources.track_files"
+    implementation: ClassVar[str] = "everypoint.supervision.sources.track_files"
     whole_tracks: ClassVar[bool] = True
 
     file: str | None = Field(

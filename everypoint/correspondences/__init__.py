@@ -5,5 +5,5 @@ features/   dense appearance features: ResNet, DINO and DINOv2
 filter/     the cycle and appearance filter, which turns flows into a table of matches
 
 Begin with ``flow/base``, then ``filter/filter``. Matches from trackers such as CoTracker are in
-``motion/inputs/sources``.
+``supervision/sources``.
 """

@@ -1,4 +1,4 @@
-"""One motion model per video. Each method has a folder; ``training``, ``layers`` and ``inputs`` import none of them.
+"""One motion model per video. Each method has a folder; ``training`` and ``layers`` import none of them.
 
 preset               paper                             folder       trainer
 omnimotion, -lite    Wang et al. 2023; first thesis    omnimotion   omnimotion.training
@@ -11,5 +11,5 @@ stored models only   ours                              planes
 
 Begin with ``model``, the interface of all. ``fit`` trains one, ``inference`` queries it, and ``files`` stores it.
 ``backends`` decides how a step is computed on CUDA. A long video has one model per temporal window; see ``windows``.
-Models import the folders from ``config`` to ``trackers``.
+Models import the folders from ``config`` to ``supervision``.
 """

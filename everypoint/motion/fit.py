@@ -29,8 +29,6 @@ from everypoint.correspondences.features.stored import load_features
 from everypoint.data.video.views import enlarged
 from everypoint.errors import ArtifactError, InputError
 from everypoint.motion.files import check_reloading, read_model, save_model
-from everypoint.motion.inputs.depth.prior import load_depth
-from everypoint.motion.inputs.long_tracks.layers import with_objects
 from everypoint.motion.model import covers
 from everypoint.motion.training.loop import Fitting
 from everypoint.motion.training.pictures import Pictures
@@ -39,6 +37,8 @@ from everypoint.motion.training.snapshots import Annotations, Snapshots
 from everypoint.motion.training.trainer import Trainer
 from everypoint.motion.training.video import ARRAY, COLOURS, DEPTH, FEATURES, RELIABLE, TrainingVideo, read_array
 from everypoint.motion.windows import WindowedModel
+from everypoint.supervision.depth.prior import load_depth
+from everypoint.supervision.long_tracks.layers import with_objects
 
 CADEX_MAX_DEPTH = 10.0  # OmniTrackFast loads ZoeDepth K with this default range, in place of its 80 m
 LEAST_MATCHES = 64

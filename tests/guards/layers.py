@@ -20,6 +20,7 @@ ORDERS = {
         "correspondences",
         "evaluate",
         "trackers",
+        "supervision",
         "motion",
         "applications",
         "results",
@@ -66,7 +67,7 @@ ORDERS = {
         "clip",
     ),
     "everypoint.motion": (
-        "inputs layers model",
+        "layers model",
         "backends inference probes",
         "windows",
         "files fitted_map training",

@@ -7,7 +7,7 @@ import re
 import pytest
 
 from tests.slurm.cluster import NODES
-from tests.unit.motion.inputs.long_tracks.made import small
+from tests.unit.supervision.long_tracks.made import small
 from tests.workflow.conftest import add_scene
 
 pytestmark = pytest.mark.slurm

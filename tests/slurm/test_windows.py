@@ -7,7 +7,7 @@ from collections import Counter
 import pytest
 
 from tests.slurm.test_slurm import kill_script
-from tests.unit.motion.inputs.long_tracks.made import small
+from tests.unit.supervision.long_tracks.made import small
 from tests.workflow.conftest import add_scene
 
 pytestmark = pytest.mark.slurm

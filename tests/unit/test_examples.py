@@ -27,7 +27,7 @@ from everypoint.evaluate import sampling as queries
 from everypoint.pipeline.clip import clip
 from tests.shared import ROOT
 from tests.unit.applications.segmentation.made import ByColour
-from tests.unit.motion.inputs.long_tracks.made import small
+from tests.unit.supervision.long_tracks.made import small
 
 MODULES = (api, clip, results, stored_tracks, geometry, progress, flows, pairs, queries, charts, presets, truth)
 MODULES += (names, paths)

@@ -22,8 +22,8 @@ from everypoint.motion.training.on_tracks import TrackTrainer
 from everypoint.pipeline.plan import in_process
 from everypoint.trackers.base import TrackInputs, open_tracker
 from tests.shared import shared
-from tests.unit.motion.inputs.long_tracks import made
-from tests.unit.motion.inputs.long_tracks.made import small
+from tests.unit.supervision.long_tracks import made
+from tests.unit.supervision.long_tracks.made import small
 
 INDEX = np.float32([[0, 27, 31], [0, 56, 28], [4, 60, 5]])  # on the square; soon behind it; far from it
 POINTS, FRAMES = INDEX + np.float32([0, 0.5, 0.5]), made.images()

@@ -39,11 +39,11 @@ from everypoint.correspondences.filter.checked import Rejections, UncheckedTrack
 from everypoint.correspondences.filter.video import MatchVideo, feature_maps
 from everypoint.errors import ResourceError
 from everypoint.motion.files import save_model
-from everypoint.motion.inputs.sources.base import SparseVideo
 from everypoint.motion.training.pictures import Pictures
 from everypoint.pipeline.jobs.device import prepare
 from everypoint.pips_training.train_data import Samples, batches
 from everypoint.pips_training.trainer import PipsTrainer
+from everypoint.supervision.sources.base import SparseVideo
 from everypoint.trackers.base import TrackInputs
 from everypoint.trackers.clip import ClipTracker
 from tests.fakes import cotracker_weights, install_cotracker
@@ -54,12 +54,12 @@ from tests.unit.correspondences.flow.scenes import shifted_texture
 from tests.unit.correspondences.flow.weights import formula_weights
 from tests.unit.gpu_waits import limited_waits
 from tests.unit.motion import checkpoints
-from tests.unit.motion.inputs.depth import test_networks as depth_networks
-from tests.unit.motion.inputs.depth.videos import depth_of, frames_and_meta
-from tests.unit.motion.inputs.long_tracks.made import images
-from tests.unit.motion.inputs.sources.xfeat_made import formula_file
 from tests.unit.motion.training.made import SIZE
 from tests.unit.motion.training.test_no_sync import trainer_of
+from tests.unit.supervision.depth import test_networks as depth_networks
+from tests.unit.supervision.depth.videos import depth_of, frames_and_meta
+from tests.unit.supervision.long_tracks.made import images
+from tests.unit.supervision.sources.xfeat_made import formula_file
 from tests.unit.trackers.trained.alltracker_weights import alltracker_weights
 from tests.unit.trackers.trained.pips.made import Sliding, options
 from tests.unit.trackers.trained.pips.weights import formula_network, pips_weights

@@ -11,7 +11,7 @@ import pytest
 import everypoint
 from everypoint.config.applications.exports import FORMATS, STABILISED
 from everypoint.errors import InputError, MissingPackageError
-from tests.unit.motion.inputs.long_tracks.made import KINDS, small
+from tests.unit.supervision.long_tracks.made import KINDS, small
 
 slow = pytest.mark.slow
 SIDES = ((2, 16), (16, 64), (64, 200))  # px; each seed has another pair of these ranges for height and width

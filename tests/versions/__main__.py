@@ -21,7 +21,7 @@ FOR_TESTS = ("pytest", "playwright")
 SUITE = (  # every declared package is used by one of them
     "tests/versions",
     "tests/unit/data/assets/test_places.py",
-    "tests/unit/motion/inputs/depth/test_networks.py",
+    "tests/unit/supervision/depth/test_networks.py",
     "tests/unit/motion/training/test_pictures.py",
     "tests/unit/pipeline/plan/display/test_view.py",
     "tests/unit/data/points/test_formats.py",

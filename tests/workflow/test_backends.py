@@ -44,7 +44,7 @@ def weights(tmp_path_factory):
     import torch
 
     from tests.unit.correspondences.flow.weights import formula_weights
-    from tests.unit.motion.inputs.sources.xfeat_made import formula_weights as formula_weights_of_xfeat
+    from tests.unit.supervision.sources.xfeat_made import formula_weights as formula_weights_of_xfeat
 
     folder = tmp_path_factory.mktemp("weights")
     torch.manual_seed(0)
@@ -290,7 +290,7 @@ def test_each_missing_thing_is_one_sentence_and_stops_no_other_video(workspace):
 
 
 def test_a_depth_network_masks_the_matches(workspace, tmp_path):
-    from tests.unit.motion.inputs.depth.test_networks import saved
+    from tests.unit.supervision.depth.test_networks import saved
 
     name = "depth-anything"
     saved(tmp_path / "depth.safetensors", name)

@@ -18,7 +18,7 @@ from everypoint.data.assets.fetch import fetch
 from everypoint.errors import AssetError
 from tests.fakes import cotracker_weights
 from tests.plugins import page_blocks
-from tests.unit.motion.inputs.long_tracks.made import KINDS
+from tests.unit.supervision.long_tracks.made import KINDS
 from tests.workflow.conftest import ROOT, Run, add_scene, frames_of, truth_of
 from tests.workflow.zygote import forking_python
 

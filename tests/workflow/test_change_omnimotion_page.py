@@ -17,7 +17,7 @@ import everypoint
 from everypoint.config.reading.checking import deep_merge
 from tests.plugins import install, page_blocks
 from tests.shared import ROOT
-from tests.unit.motion.inputs.long_tracks.made import images, small
+from tests.unit.supervision.long_tracks.made import images, small
 from tests.workflow.conftest import sha256
 from tests.workflow.test_plugin_page import add_pan
 

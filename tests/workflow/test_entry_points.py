@@ -20,8 +20,8 @@ from everypoint.trackers.redetection.semantic.search import SemanticSearch
 from tests.shared import cached
 from tests.unit.applications.segmentation.made import saved, tiny
 from tests.unit.interfaces.viewer.made import in_a_thread
-from tests.unit.motion.inputs.long_tracks.made import small
 from tests.unit.pipeline.clip.made import BAR, CUT, FRAMES, video
+from tests.unit.supervision.long_tracks.made import small
 from tests.unit.trackers.walker import BESIDE_HEAD, FOOT, HEAD, walker
 
 pytestmark = pytest.mark.slow

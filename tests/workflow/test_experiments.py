@@ -23,7 +23,7 @@ from everypoint.interfaces.viewer.videos import find_videos
 from everypoint.motion.files import load_model
 from tests.unit.correspondences.features.test_resnet import random_resnet
 from tests.unit.interfaces.viewer.made import open_here
-from tests.unit.motion.inputs.long_tracks.made import small
+from tests.unit.supervision.long_tracks.made import small
 from tests.workflow.conftest import ROOT, SIZE, add_scene, frames_of, sha256, truth_of
 
 READY = {path.stem: read_yaml(path) for path in sorted((ROOT / "experiments").glob("*.yaml"))}

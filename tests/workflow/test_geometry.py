@@ -7,7 +7,7 @@ import yaml
 
 import everypoint
 from tests.unit.applications.reconstruction.room import FOCAL, path, render
-from tests.unit.motion.inputs.long_tracks.made import small
+from tests.unit.supervision.long_tracks.made import small
 
 
 @pytest.fixture(scope="module")

@@ -6,7 +6,7 @@ import pytest
 
 from everypoint.pipeline.jobs import devices
 from tests.plugins import install, install_page
-from tests.unit.motion.inputs.long_tracks.made import small
+from tests.unit.supervision.long_tracks.made import small
 from tests.workflow.conftest import add_mp4, add_scene, frames_of
 
 pytestmark = pytest.mark.slow

@@ -8,7 +8,7 @@ import everypoint
 from tests.shared import cached
 from tests.unit.applications.segmentation.made import saved
 from tests.unit.correspondences.features.test_resnet import random_resnet
-from tests.unit.motion.inputs.long_tracks.made import small
+from tests.unit.supervision.long_tracks.made import small
 from tests.unit.trackers.walker import FOOT, HEAD, walker
 from tests.workflow.conftest import Workflow
 

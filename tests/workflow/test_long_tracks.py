@@ -8,7 +8,7 @@ import pytest
 import everypoint
 from everypoint.base.artifacts import atomic
 from tests.unit.correspondences.features.test_resnet import random_resnet
-from tests.unit.motion.inputs.long_tracks.made import small
+from tests.unit.supervision.long_tracks.made import small
 from tests.workflow.conftest import add_scene
 
 METHODS = ["motion-model", "cadex-fast", "omnimotion-fast"]

@@ -15,7 +15,7 @@ from everypoint.dataset.unpacking import unpack_clip
 from everypoint.interfaces.viewer.opened import Opened
 from everypoint.interfaces.viewer.videos import find_videos
 from tests.unit.interfaces.viewer.made import in_a_thread
-from tests.unit.motion.inputs.long_tracks.made import small
+from tests.unit.supervision.long_tracks.made import small
 from tests.workflow.conftest import ROOT, add_mp4, add_scene, frames_of, sha256
 from tests.workflow.zygote import forking_python
 

@@ -4,7 +4,7 @@ import pytest
 import yaml
 
 import everypoint
-from tests.unit.motion.inputs.long_tracks.made import small
+from tests.unit.supervision.long_tracks.made import small
 from tests.workflow.conftest import ROOT, TINY, add_scene
 
 pytestmark = pytest.mark.slow

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.unit.correspondences.features.test_resnet import random_resnet
-from tests.unit.motion.inputs.long_tracks.made import small
+from tests.unit.supervision.long_tracks.made import small
 from tests.workflow.conftest import add_scene, sha256
 
 GPU, NONE = {"EVERYPOINT_DEVICES": "0"}, {"EVERYPOINT_DEVICES": ""}  # torch finds none, and uses the CPU

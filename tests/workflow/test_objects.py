@@ -7,7 +7,7 @@ from PIL import Image
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.stored_tracks import load_tracks
 from tests.unit.applications.segmentation.made import BALL, car, scene, tiny
-from tests.unit.motion.inputs.long_tracks import made
+from tests.unit.supervision.long_tracks import made
 from tests.workflow.conftest import add_mp4
 
 

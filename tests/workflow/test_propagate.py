@@ -8,7 +8,7 @@ from PIL import Image
 
 from everypoint.base.artifacts.stored_tracks import load_tracks
 from tests.unit.applications.propagate.test_propagate import FRAMES, MASKS, overlap
-from tests.unit.motion.inputs.long_tracks import made
+from tests.unit.supervision.long_tracks import made
 from tests.workflow.conftest import add_mp4
 
 

@@ -13,7 +13,7 @@ from everypoint.interfaces.viewer.server import make_server
 from everypoint.interfaces.viewer.videos import find_videos
 from tests.unit.correspondences.features.test_resnet import random_resnet
 from tests.unit.interfaces.viewer.made import open_here
-from tests.unit.motion.inputs.long_tracks.made import small
+from tests.unit.supervision.long_tracks.made import small
 from tests.workflow.conftest import add_mp4, frames_of
 
 pytestmark = pytest.mark.slow  # tests/unit/motion/test_windows.py runs the same stages through `fit`

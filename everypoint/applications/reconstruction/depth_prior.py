@@ -13,7 +13,7 @@ from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.applications.reconstruction import GeometryOptions
 from everypoint.config.depth import ParallaxDepth
 from everypoint.errors import InputError
-from everypoint.motion.inputs.depth.base import DepthBackend
+from everypoint.supervision.depth.base import DepthBackend
 
 
 class Parallax(DepthBackend):

@@ -5,7 +5,7 @@
 3.3  lifting a pixel by its depth map D_i       model.CadexModel
      depth consistency, |z_j - D_j(p_j)|        losses.depth_agreement
      regularisation, |grad D - grad D_prior|    losses.depth_slopes
-3.4  long-term matches, |p_j - p_j'|            everypoint.motion.inputs.sources.mutual, losses.match_distance
+3.4  long-term matches, |p_j - p_j'|            everypoint.supervision.sources.mutual, losses.match_distance
      their sum; visibility by the depth map     training.CadexTrainer; model.CadexModel.visibility
 
 Presets are queried by ``inference.readout``, and ``cadex-fast`` by ``inference.confidence``.

@@ -14,9 +14,9 @@ from everypoint.base.track_arrays import TracksWithError, batches, concatenate_t
 from everypoint.correspondences.features.compact import as_features
 from everypoint.geometry import inside_index, length
 from everypoint.motion.inference.readout import DEPTH_QUANTILES, depths_around, depths_at, map_points
-from everypoint.motion.inputs.long_tracks.by_mutual_match import median_track_similarity
-from everypoint.motion.inputs.long_tracks.consensus import Consensus, consensus
 from everypoint.motion.model import VideoModel
+from everypoint.supervision.long_tracks.by_mutual_match import median_track_similarity
+from everypoint.supervision.long_tracks.consensus import Consensus, consensus
 from everypoint.trackers.alignment.appearance import Appearance, FeatureVolume
 from everypoint.trackers.confidence.regression import MODEL_VISIBLE_ABOVE, Predictors, Weights, rated, weights_of
 

@@ -17,9 +17,9 @@ from scipy.special import softmax
 from everypoint.base.track_arrays import TracksWithError, batches, concatenate_tracks
 from everypoint.motion.inference.confidence import ConfidenceEstimator
 from everypoint.motion.inference.selection import ModelSelection
-from everypoint.motion.inputs.long_tracks.by_mutual_match import ByMutualMatch
-from everypoint.motion.inputs.long_tracks.consensus import Consensus
-from everypoint.motion.inputs.long_tracks.redetection import redetect
+from everypoint.supervision.long_tracks.by_mutual_match import ByMutualMatch
+from everypoint.supervision.long_tracks.consensus import Consensus
+from everypoint.supervision.long_tracks.redetection import redetect
 from everypoint.trackers.alignment.appearance import Appearance
 from everypoint.trackers.alignment.full_resolution import POINTS_PER_DECODING, at_full_resolution
 from everypoint.trackers.alignment.templates import TemplateFits, align_templates

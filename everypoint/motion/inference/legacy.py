@@ -13,8 +13,8 @@ from everypoint.base.artifacts.long_tracks import LongTracks
 from everypoint.base.track_arrays import TrackArrays, TracksWithError
 from everypoint.geometry import inside_index
 from everypoint.motion.inference.readout import depths_around, map_points
-from everypoint.motion.inputs.long_tracks.consensus import consensus
 from everypoint.motion.model import VideoModel
+from everypoint.supervision.long_tracks.consensus import consensus
 from everypoint.trackers.alignment.full_resolution import at_full_resolution, in_batches
 from everypoint.trackers.alignment.templates import SAME_PX, align_templates, averaged
 from everypoint.trackers.chaining.boundary import NOISE_LEVELS, contrast, difference, patches

@@ -16,10 +16,10 @@ from everypoint.base.artifacts.runs.fit_log import MISSED
 from everypoint.base.track_arrays import TracksWithError
 from everypoint.geometry import length
 from everypoint.motion.inference.readout import depths_at, map_points
-from everypoint.motion.inputs.long_tracks.camera import camera_of
-from everypoint.motion.inputs.long_tracks.consensus import nearest_tracks
-from everypoint.motion.inputs.long_tracks.surfaces import surface_weights
 from everypoint.motion.model import VideoModel
+from everypoint.supervision.long_tracks.camera import camera_of
+from everypoint.supervision.long_tracks.consensus import nearest_tracks
+from everypoint.supervision.long_tracks.surfaces import surface_weights
 from everypoint.trackers.confidence.regression import RIGHT_SHARE
 
 NOISE = 2.0  # px by which a still match may differ from the camera's motion

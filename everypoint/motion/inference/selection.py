@@ -10,7 +10,7 @@ from everypoint.base.artifacts.long_tracks import LongTracks
 from everypoint.base.track_arrays import TracksWithError
 from everypoint.correspondences.features.compact import as_features
 from everypoint.geometry import length
-from everypoint.motion.inputs.long_tracks.consensus import Consensus
+from everypoint.supervision.long_tracks.consensus import Consensus
 from everypoint.trackers.alignment.appearance import FeatureVolume
 from everypoint.trackers.alignment.templates import SAME_PX, TemplateFits
 from everypoint.trackers.quick.proposal import Proposal, Sources

@@ -24,9 +24,9 @@ from everypoint.motion.inference.missed import MissedMotion
 from everypoint.motion.inference.readout import model_tracks
 from everypoint.motion.inference.selection import ModelSelection
 from everypoint.motion.inference.visibility import VisibilityVote
-from everypoint.motion.inputs.long_tracks.layers import with_objects
 from everypoint.motion.model import VideoModel, covers
 from everypoint.motion.windows import WindowedModel
+from everypoint.supervision.long_tracks.layers import with_objects
 from everypoint.trackers.resized import at_size
 from everypoint.trackers.track_inputs import TrackInputs, needed
 

@@ -12,7 +12,7 @@ from everypoint.base.track_arrays import TracksWithError, batches, concatenate_t
 from everypoint.geometry import length
 from everypoint.motion.inference.confidence import ConfidenceEstimator
 from everypoint.motion.inference.selection import ModelSelection
-from everypoint.motion.inputs.long_tracks.consensus import Consensus
+from everypoint.supervision.long_tracks.consensus import Consensus
 from everypoint.trackers.alignment.templates import align_templates
 from everypoint.trackers.confidence.regression import RIGHT_SHARE
 from everypoint.trackers.quick.proposal import Proposal

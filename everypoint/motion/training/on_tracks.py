@@ -20,9 +20,6 @@ from everypoint.config.optimize import OptimizeOptions
 from everypoint.config.tracking.long_tracks import TrackLosses
 from everypoint.geometry import inside_index
 from everypoint.motion.inference.pixel_map import PixelMap
-from everypoint.motion.inputs.long_tracks.camera import camera_of, depth_paths
-from everypoint.motion.inputs.long_tracks.first_depth import depth_maps, track_depths
-from everypoint.motion.inputs.long_tracks.layers import layered
 from everypoint.motion.layers.grids import normalise_depth
 from everypoint.motion.layers.reductions import robust_distance
 from everypoint.motion.model import VideoModel
@@ -31,6 +28,9 @@ from everypoint.motion.training.setup import Setup
 from everypoint.motion.training.surface import CELLS, Surface
 from everypoint.motion.training.track_sampler import TrackSampler
 from everypoint.motion.training.trainer import StepSettings, Trainer
+from everypoint.supervision.long_tracks.camera import camera_of, depth_paths
+from everypoint.supervision.long_tracks.first_depth import depth_maps, track_depths
+from everypoint.supervision.long_tracks.layers import layered
 
 BEHIND = 0.2  # depth by which an occluded point should lie behind the surface
 PRIOR_RANGE = 0.8  # a prior is spread over -this..this

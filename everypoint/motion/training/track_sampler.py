@@ -9,8 +9,8 @@ import torch
 from torch import Tensor
 
 from everypoint.base.artifacts.long_tracks import LongTracks
-from everypoint.motion.inputs.long_tracks.camera import camera_of
 from everypoint.motion.training.batches import BaseSampler, Batch, SamplingRun, between, held_out, random_numbers
+from everypoint.supervision.long_tracks.camera import camera_of
 
 GROWING = 1 / 3  # share of the steps in which the largest gap grows from 2 frames to the whole track
 

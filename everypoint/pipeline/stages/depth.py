@@ -31,7 +31,7 @@ def run(
     The method ``file`` reads the first of the folders ``files``, and pairs what it finds with the frames of ``entry``.
     ``whole`` describes that video, if the frames are one of its temporal windows.
     """
-    from everypoint.motion.inputs.depth.prior import compute_depth
+    from everypoint.supervision.depth.prior import compute_depth
 
     images, meta = load_frames(frames.parent), load_meta(frames.parent)
     with noted(output.parent):

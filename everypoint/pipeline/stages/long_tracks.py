@@ -24,7 +24,7 @@ from everypoint.pipeline.stages.filter import FLOWS, TRACKS
 from everypoint.pipeline.stages.framework.declaration import Role, Stage
 
 if TYPE_CHECKING:
-    from everypoint.motion.inputs.sources.base import SparseVideo
+    from everypoint.supervision.sources.base import SparseVideo
 
 VERSION = 6
 
@@ -53,9 +53,9 @@ def run(
 
     from everypoint.correspondences.features.stored import load_features
     from everypoint.correspondences.filter.checked import FlowMasks
-    from everypoint.motion.inputs.long_tracks.assembly import long_tracks_of
-    from everypoint.motion.inputs.long_tracks.flows import FilteredFlows
-    from everypoint.motion.inputs.long_tracks.networks import Networks, StoredNetworks
+    from everypoint.supervision.long_tracks.assembly import long_tracks_of
+    from everypoint.supervision.long_tracks.flows import FilteredFlows
+    from everypoint.supervision.long_tracks.networks import Networks, StoredNetworks
 
     outputs = StoredNetworks(video, options, networks) if networks else Networks(video, options, place)
     passed = atomic.load_npz(masks) if masks else {}
@@ -74,7 +74,7 @@ def open_video(frames: Path, file: Path | None = None) -> SparseVideo:
         why = f"it has {meta.frames} frames, more than its header states"
         raise InputError(f"{meta.name} is too long for one model", why, "set the preset's windows.above to 0")
 
-    from everypoint.motion.inputs.sources.base import SparseVideo
+    from everypoint.supervision.sources.base import SparseVideo
 
     return SparseVideo(load_frames(folder), meta, place=file)
 

@@ -12,10 +12,10 @@ from everypoint.base.artifacts.matches import load_matches, save_matches
 from everypoint.base.artifacts.runs.result import without_key
 from everypoint.base.artifacts.video import load_frames, load_meta
 from everypoint.config.trackers import ModelPreset
-from everypoint.motion.inputs.depth.prior import load_depth
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
 from everypoint.pipeline.stages.framework.declaration import Role, Stage
+from everypoint.supervision.depth.prior import load_depth
 
 VERSION = 2
 

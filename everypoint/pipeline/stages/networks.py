@@ -23,7 +23,7 @@ def run(*, frames: Path, options: ModelPreset, output: Path, device: str, thread
     video = open_video(frames)
     place = prepare(device, threads)
 
-    from everypoint.motion.inputs.long_tracks.networks import Networks
+    from everypoint.supervision.long_tracks.networks import Networks
 
     Networks(video, options, place).write_all(output)
 

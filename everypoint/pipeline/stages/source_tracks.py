@@ -32,7 +32,7 @@ def run(
     """Write ``tracks.npz``, with the arrays of :class:`UncheckedTracks`. ``source`` names a section of ``sparse``."""
     from everypoint.correspondences.filter.checked import UncheckedTracks
     from everypoint.correspondences.flow.agreement import FlowReference
-    from everypoint.motion.inputs.sources.validation import warn_if_wrong
+    from everypoint.supervision.sources.validation import warn_if_wrong
 
     chosen, video = options.sparse.sources[source], open_video(frames, file)
     if isinstance(chosen, CotrackerMatches):  # its threshold belongs to the filter

@@ -13,11 +13,11 @@ from everypoint.base.artifacts.matches import Matches, save_matches
 from everypoint.base.artifacts.runs.notes import write_source_notes
 from everypoint.base.artifacts.video import load_frames, load_meta
 from everypoint.config.trackers import ModelPreset
-from everypoint.motion.inputs.depth.prior import load_depth
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
 from everypoint.pipeline.stages.framework.declaration import Role, Stage, UserFile
 from everypoint.pipeline.stages.source_tracks import source_of
+from everypoint.supervision.depth.prior import load_depth
 
 VERSION = 1
 
@@ -45,8 +45,8 @@ def run(
     from everypoint.correspondences.features.stored import load_features
     from everypoint.correspondences.filter.rows import table_of
     from everypoint.correspondences.flow.agreement import FlowReference
-    from everypoint.motion.inputs.sources.base import SparseVideo
-    from everypoint.motion.inputs.sources.validation import warn_if_wrong
+    from everypoint.supervision.sources.base import SparseVideo
+    from everypoint.supervision.sources.validation import warn_if_wrong
 
     folder, chosen, per_pair = frames.parent, options.sparse.sources[source], options.sparse.per_pair
     meta, found = load_meta(folder), chosen.open(per_pair, prepare(device, threads))

@@ -149,8 +149,8 @@ def _fit(
 
 def _own_tracks(preset: ModelPreset, name: str, whole: Footage, chosen: range, folder: Path) -> Path | None:
     """Write a window's part of the user's tracks as a file of ours. They are checked against the whole video."""
-    from everypoint.motion.inputs.sources.match_file import holds_matches
-    from everypoint.motion.inputs.sources.track_files import read_tracks
+    from everypoint.supervision.sources.match_file import holds_matches
+    from everypoint.supervision.sources.track_files import read_tracks
 
     options = preset.sparse.tracks
     if options is None or (file := user_file(options.file or "", name, whole.entry, depth=False)) is None:

@@ -18,8 +18,8 @@ from everypoint.motion.inference.readout import depth_map, model_tracks
 from everypoint.motion.inference.selection import ModelSelection
 from everypoint.motion.inference.tracker import open_tracker
 from everypoint.trackers.base import TrackInputs
-from tests.unit.motion.inputs.long_tracks import made
-from tests.unit.motion.inputs.long_tracks.made import FRAMES, SIZE
+from tests.unit.supervision.long_tracks import made
+from tests.unit.supervision.long_tracks.made import FRAMES, SIZE
 
 QUERIES = np.float32([[0, 27, 31], [0, 56, 28], [0, 3, 50], [6, 80, 8]])  # on the square; behind it; leaves; free
 

@@ -8,8 +8,8 @@ from everypoint.config.reading.checking import deep_merge
 from everypoint.errors import InputError
 from everypoint.motion.fitted_map import FittedMap
 from everypoint.motion.inference.readout import model_tracks
-from tests.unit.motion.inputs.long_tracks.made import KINDS, images, small
 from tests.unit.motion.training.test_no_sync import trainer_of
+from tests.unit.supervision.long_tracks.made import KINDS, images, small
 
 pytestmark = pytest.mark.slow
 FRAMES = 6

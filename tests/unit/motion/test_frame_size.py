@@ -7,7 +7,7 @@ import everypoint
 from everypoint.config.presets import load_preset
 from everypoint.data.video.views import enlarged
 from tests.unit.correspondences.features.test_resnet import random_resnet
-from tests.unit.motion.inputs.long_tracks.made import images, random_queries, small
+from tests.unit.supervision.long_tracks.made import images, random_queries, small
 
 
 @pytest.mark.slow

@@ -8,9 +8,9 @@ from everypoint.base.artifacts.long_tracks import LongTracks
 from everypoint.config.presets import load_preset
 from everypoint.correspondences.features.compact import LENGTH
 from everypoint.motion.inference.tracker import open_tracker
-from everypoint.motion.inputs.long_tracks.rejoined import rejoined
+from everypoint.supervision.long_tracks.rejoined import rejoined
 from everypoint.trackers.base import TrackInputs
-from tests.unit.motion.inputs.long_tracks import made
+from tests.unit.supervision.long_tracks import made
 
 COUNT, COVERED, JUMP = 36, range(12, 24), 24
 WALL = ((*made.BACKGROUND[:4], -0.5, 0.25),)

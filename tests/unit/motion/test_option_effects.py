@@ -22,8 +22,8 @@ from everypoint.motion.training import on_tracks
 from everypoint.trackers.base import TrackInputs
 from tests.plugins import install
 from tests.stages import steps_of
-from tests.unit.motion.inputs.long_tracks.made import exact_tracks, images, random_queries
 from tests.unit.motion.training.made import camera_matches, with_long_range
+from tests.unit.supervision.long_tracks.made import exact_tracks, images, random_queries
 
 MODELS = [name for name in preset_names() if load_preset(name).tracker == "model"]
 SMALL = {

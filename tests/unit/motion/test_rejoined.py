@@ -7,8 +7,8 @@ import pytest
 
 from everypoint.base.artifacts.long_tracks import LongTracks
 from everypoint.correspondences.features.compact import LENGTH
-from everypoint.motion.inputs.long_tracks import rejoined as module
-from everypoint.motion.inputs.long_tracks.rejoined import rejoined
+from everypoint.supervision.long_tracks import rejoined as module
+from everypoint.supervision.long_tracks.rejoined import rejoined
 
 CELL, SPAN = 8, 32
 HIDDEN = range(12, 18)  # frames of a track's span that show an occluder

@@ -18,7 +18,7 @@ from everypoint.motion.inference import tracker as model_tracker
 from everypoint.motion.training.on_tracks import TrackTrainer
 from everypoint.trackers.base import TrackInputs
 from everypoint.trackers.windows.ranges import Windows, windows_of
-from tests.unit.motion.inputs.long_tracks import made
+from tests.unit.supervision.long_tracks import made
 from tests.unit.trackers.live.scenes import texture
 
 COUNT = 20

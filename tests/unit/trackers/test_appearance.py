@@ -22,7 +22,7 @@ from tests.fakes.cuda import fake_cuda
 from tests.shared import cached
 from tests.unit.correspondences.features.test_resnet import random_resnet
 from tests.unit.gpu_waits import limited_waits
-from tests.unit.motion.inputs.depth.videos import frames_and_meta
+from tests.unit.supervision.depth.videos import frames_and_meta
 from tests.unit.trackers.worlds import scene
 
 FRAMES, SIZE = 24, (96, 96)

@@ -10,7 +10,7 @@ from everypoint.base.artifacts.points import Corrections
 from everypoint.correspondences.features import key_frames
 from everypoint.trackers.redetection.semantic.search import SemanticSearch
 from tests.unit.correspondences.features.test_resnet import random_resnet
-from tests.unit.motion.inputs.long_tracks.made import small
+from tests.unit.supervision.long_tracks.made import small
 from tests.unit.trackers.quick.short_steps import shorten_steps
 from tests.unit.trackers.walker import FOOT, HEAD, HIP, SIZE, colour_network, walker
 

@@ -8,7 +8,7 @@ from scipy.spatial import cKDTree
 
 import everypoint
 from everypoint.errors import InputError
-from tests.unit.motion.inputs.long_tracks import made
+from tests.unit.supervision.long_tracks import made
 
 PAN = (-999, -999, 9999, 9999, -6.0, 0.0)
 PIXELS, SPACING = np.argwhere(np.ones(made.SIZE))[:, ::-1] + 0.5, 96 / 12

@@ -28,7 +28,7 @@ from everypoint.correspondences.filter.table import build_matches
 from everypoint.correspondences.filter.video import MatchVideo
 from everypoint.data.assets.fetch import locate
 from everypoint.interfaces.commands.check.scene import TinyScene
-from everypoint.motion.inputs.sources import xfeat, xfeat_network
+from everypoint.supervision.sources import xfeat, xfeat_network
 
 Job = Callable[[], np.ndarray]
 

@@ -12,7 +12,7 @@ from PIL import Image
 from everypoint.applications.propagate.annotations import PALETTE, read_annotations
 from everypoint.data.video.sidecars import read_mask
 from everypoint.errors import InputError
-from tests.unit.motion.inputs.long_tracks import made
+from tests.unit.supervision.long_tracks import made
 
 META = SimpleNamespace(name="clip", frames=10, start=4, stride=2, original_size=made.SIZE, pixel_aspect=1.0)
 TWO = np.zeros(made.SIZE, np.uint8)

@@ -15,7 +15,7 @@ from everypoint.base.track_arrays import TracksWithError
 from everypoint.config.sections import PaintOptions
 from everypoint.data.scenes.light import relit
 from tests.unit.applications.propagate.test_propagate import FRAMES, MASKS, PIXELS, overlap, painted, stripe
-from tests.unit.motion.inputs.long_tracks import made
+from tests.unit.supervision.long_tracks import made
 
 HOME = np.float32(np.mgrid[:101:10, :101:10].reshape(2, -1).T)
 PLANE = np.array([mapped(np.array([[1, 0.01 * t, 9 * (t % 2)], [0, 1, t], [2e-4 * t, 0, 1]]), HOME) for t in range(10)])

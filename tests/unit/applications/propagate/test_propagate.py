@@ -20,7 +20,7 @@ from everypoint.base.host.system import processors
 from everypoint.config.presets import load_preset
 from everypoint.correspondences.flow.warps import Warp
 from everypoint.errors import InputError
-from tests.unit.motion.inputs.long_tracks import made
+from tests.unit.supervision.long_tracks import made
 
 FRAMES, LAYERS = made.images(), (made.BACKGROUND, made.SQUARE)
 PIXELS = np.dstack(np.meshgrid(np.arange(96), np.arange(64)))

@@ -13,7 +13,7 @@ from everypoint.applications.reconstruction.verdict import Solution
 from everypoint.config.applications.measure import Lens
 from everypoint.config.depth import ParallaxDepth, ZoeDepth
 from everypoint.errors import ArtifactError, ConfigError, InputError
-from everypoint.motion.inputs.depth.prior import compute_depth, load_depth
+from everypoint.supervision.depth.prior import compute_depth, load_depth
 from tests.unit.applications.reconstruction.conftest import CARD, FRAMES
 from tests.unit.applications.reconstruction.room import (
     CAMERA,

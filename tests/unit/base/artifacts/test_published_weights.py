@@ -11,7 +11,7 @@ from everypoint.correspondences.features.vit_weights import load_vit
 from everypoint.correspondences.flow.raft.weights import load_weights
 from everypoint.data.assets.registry import registry
 from everypoint.errors import AssetError
-from everypoint.motion.inputs.depth import depth_anything, zoedepth
+from everypoint.supervision.depth import depth_anything, zoedepth
 from everypoint.trackers.trained.alltracker.network import AllTrackerNetwork
 from everypoint.trackers.trained.cotracker.runner import CotrackerRunner
 from everypoint.trackers.trained.pips.network import load_network

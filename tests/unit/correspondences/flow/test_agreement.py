@@ -6,7 +6,7 @@ import pytest
 
 from everypoint.correspondences.filter.rows import table_of
 from everypoint.correspondences.flow.agreement import Agreement, FlowReference
-from everypoint.motion.inputs.sources.track_rows import PairReservoir
+from everypoint.supervision.sources.track_rows import PairReservoir
 
 
 def moving_texture(count=6, size=(48, 64)):

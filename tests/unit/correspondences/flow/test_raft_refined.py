@@ -10,7 +10,7 @@ from everypoint.base.numerics.reproducible import threads
 from everypoint.correspondences.flow.compiled_dis import CompiledDis
 from everypoint.correspondences.flow.pairs import plan_pairs
 from everypoint.correspondences.flow.raft.refined import RefinedSession
-from tests.unit.motion.inputs.long_tracks.made import SIZE, images
+from tests.unit.supervision.long_tracks.made import SIZE, images
 
 PAN = np.array([20.25, -3.0], np.float32)  # too far for one level of a patch search
 

@@ -21,7 +21,7 @@ from everypoint.motion.lattice.model import LEVELS
 from tests.browser import until
 from tests.unit.interfaces.viewer import made
 from tests.unit.interfaces.viewer.test_page_answers import at, expect_place, page_of
-from tests.unit.motion.inputs.long_tracks.made import KINDS
+from tests.unit.supervision.long_tracks.made import KINDS
 
 
 @pytest.fixture

@@ -13,9 +13,9 @@ from everypoint.motion.fit import prepare
 from everypoint.motion.omnimotion.sampler import RaySampler
 from everypoint.motion.omnimotion.track_mining import MiningTrackSampler
 from everypoint.motion.training.batches import SamplingRun
-from tests.unit.motion.inputs.long_tracks import made as of_tracks
 from tests.unit.motion.training.made import SIZE, camera_matches, same_state
 from tests.unit.motion.training.test_no_sync import RAYS, SMALL, watched
+from tests.unit.supervision.long_tracks import made as of_tracks
 from tests.unit.test_on_cuda import on_both
 
 RUN = SamplingRun(seed=0, steps=10, scale=1e-4)  # the weights change after every second step

@@ -11,9 +11,9 @@ from everypoint.applications.report.data import PresetReport, VideoReport
 from everypoint.base.artifacts.checkpoint import Checkpoints
 from everypoint.base.artifacts.runs.fit_log import collapse, fit_warnings, load_rows
 from everypoint.motion.training.loop import Fitting
-from tests.unit.motion.inputs.long_tracks.made import exact_tracks, images, small, trained, trainer
 from tests.unit.motion.training.made import jsonl, same_state
 from tests.unit.motion.training.test_loop import timeless
+from tests.unit.supervision.long_tracks.made import exact_tracks, images, small, trained, trainer
 
 
 def rows_of(errors, key="error", **more):

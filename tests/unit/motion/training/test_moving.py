@@ -10,8 +10,8 @@ from everypoint.base.artifacts.checkpoint import Checkpoints
 from everypoint.base.artifacts.runs.fit_log import missed_motion
 from everypoint.motion.fit import prepare
 from everypoint.motion.training.loop import Fitting
-from tests.unit.motion.inputs.long_tracks import made as on_tracks
 from tests.unit.motion.training import made as on_matches
+from tests.unit.supervision.long_tracks import made as on_tracks
 
 
 def knowing_the_camera(made, step):

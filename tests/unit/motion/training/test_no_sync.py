@@ -18,9 +18,9 @@ import torch
 from everypoint.config.presets import load_preset
 from everypoint.motion.fit import prepare
 from everypoint.motion.training.trainer import Trainer
-from tests.unit.motion.inputs.long_tracks import made as of_tracks
 from tests.unit.motion.training.made import SIZE, camera_matches, with_long_range
 from tests.unit.motion.training.test_loop import Waiting
+from tests.unit.supervision.long_tracks import made as of_tracks
 
 FRAMES, STEPS = 6, 20
 READS = (

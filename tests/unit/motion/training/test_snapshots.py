@@ -11,8 +11,8 @@ from everypoint.base.track_arrays import empty_tracks
 from everypoint.motion.training import snapshots
 from everypoint.motion.training.loop import Fitting
 from everypoint.motion.training.snapshots import Snapshots, model_scores
-from tests.unit.motion.inputs.long_tracks.made import SIZE, exact_tracks, random_queries, trainer, truth
 from tests.unit.motion.training.made import jsonl, same_state
+from tests.unit.supervision.long_tracks.made import SIZE, exact_tracks, random_queries, trainer, truth
 
 
 def annotations(count=40):

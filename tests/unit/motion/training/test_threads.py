@@ -6,8 +6,8 @@ import pytest
 
 from everypoint.base.host.threads import thread_limit
 from everypoint.motion.layers.parts import PART, in_parts
-from tests.unit.motion.inputs.long_tracks.made import trained
 from tests.unit.motion.training.made import same_state
+from tests.unit.supervision.long_tracks.made import trained
 
 
 @pytest.mark.slow

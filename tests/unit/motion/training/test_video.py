@@ -14,7 +14,7 @@ from everypoint.motion.training.video import ARRAY, TrainingVideo, read_array
 from everypoint.plugins import Training
 from tests.fakes.cuda import fake_cuda
 from tests.stages import steps_of
-from tests.unit.motion.inputs.long_tracks.made import images, small
+from tests.unit.supervision.long_tracks.made import images, small
 
 META = VideoMeta("clip", "", "", 10.0, 3, 20, 30, 40, 60, start=1, stride=2)
 MAPS = np.random.default_rng(0).random((3, 5, 7, 2), np.float32)

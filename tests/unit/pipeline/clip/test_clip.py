@@ -18,8 +18,8 @@ from everypoint.interfaces.viewer.sent import SentFollow, news_data
 from everypoint.interfaces.viewer.videos import find_videos
 from tests.unit.applications.segmentation.made import ByColour, saved
 from tests.unit.interfaces.viewer.made import in_a_thread, make_results
-from tests.unit.motion.inputs.long_tracks.made import small
 from tests.unit.pipeline.clip.made import BAR, BOX, CUT, FRAMES, video
+from tests.unit.supervision.long_tracks.made import small
 
 IMAGES, CARS = video()
 

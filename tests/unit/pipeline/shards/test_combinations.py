@@ -12,9 +12,9 @@ import everypoint
 from everypoint.base.artifacts import atomic
 from tests.unit.applications.reconstruction.room import path, render
 from tests.unit.dataset.made import npz_bytes
-from tests.unit.motion.inputs.long_tracks.made import small
 from tests.unit.pipeline.clip.made import video
 from tests.unit.pipeline.shards.in_process import run_shards
+from tests.unit.supervision.long_tracks.made import small
 from tests.workflow.conftest import Workflow, add_mp4, add_scene, frames_of, truth_of
 
 pytestmark = pytest.mark.slow

@@ -11,7 +11,7 @@ from everypoint.evaluate.files import load_ground_truth
 from everypoint.pipeline.stages import frames as frames_stage
 from everypoint.pipeline.stages import queries as stage
 from tests.stages import call
-from tests.unit.motion.inputs.sources.test_track_reading import SIZE, T, exact, video
+from tests.unit.supervision.sources.test_track_reading import SIZE, T, exact, video
 
 
 @pytest.fixture(scope="module")

@@ -19,7 +19,7 @@ from everypoint.motion.files import save_model
 from everypoint.pipeline.stages import frames, tracks
 from everypoint.trackers.preview import Rank
 from tests.stages import call
-from tests.unit.motion.inputs.long_tracks import made
+from tests.unit.supervision.long_tracks import made
 from tests.unit.trackers.live.scenes import texture
 
 CUT = 5

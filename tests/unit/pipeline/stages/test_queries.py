@@ -16,7 +16,7 @@ from everypoint.pipeline.clip.queries import grid_points
 from everypoint.pipeline.stages import queries as stage
 from tests.stages import call
 from tests.unit.base.artifacts.made import save_video
-from tests.unit.motion.inputs.long_tracks import made
+from tests.unit.supervision.long_tracks import made
 
 
 def meta(frames: int = 6, size: tuple[int, int] = (40, 60), **changes) -> VideoMeta:

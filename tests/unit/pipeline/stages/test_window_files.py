@@ -8,7 +8,7 @@ from everypoint.base.artifacts.long_tracks import load_long_tracks
 from everypoint.base.artifacts.video import load_meta
 from everypoint.geometry import scale_index
 from everypoint.motion import fit
-from tests.unit.motion.inputs.long_tracks.made import small
+from tests.unit.supervision.long_tracks.made import small
 from tests.workflow.conftest import SIZE, add_scene, truth_of
 
 FRAMES, START = 15, 2

@@ -19,12 +19,12 @@ from everypoint.data.scenes.presets import preset
 from everypoint.data.scenes.render import render
 from everypoint.errors import AssetError
 from everypoint.geometry import length
-from everypoint.motion.inputs.long_tracks.mended import mended
+from everypoint.supervision.long_tracks.mended import mended
 from everypoint.trackers.redetection.semantic.search import SemanticSearch, without_search
 from everypoint.trackers.redetection.semantic.shifts import shifts_of
 from tests.unit.correspondences.features.test_resnet import random_resnet
 from tests.unit.correspondences.flow.scenes import shifted_texture
-from tests.unit.motion.inputs.long_tracks.made import small
+from tests.unit.supervision.long_tracks.made import small
 from tests.unit.trackers import walker
 from tests.unit.trackers.quick.resting import leave_points_at_rest
 

@@ -17,7 +17,7 @@ from everypoint.trackers.selection.candidates import at_rest, by_templates, trac
 from everypoint.trackers.selection.cues import Cues
 from everypoint.trackers.track_inputs import TrackInputs
 from tests.shared import cached
-from tests.unit.motion.inputs.long_tracks.made import small
+from tests.unit.supervision.long_tracks.made import small
 
 SIZE = 128, 128
 Y, X = np.indices(SIZE)

@@ -9,8 +9,8 @@ import torch
 from everypoint.config.matches import AllTrackerMatches
 from everypoint.config.trained.alltracker import AllTrackerOptions
 from everypoint.errors import AssetError
-from everypoint.motion.inputs.sources import alltracker
-from everypoint.motion.inputs.sources.base import SparseVideo
+from everypoint.supervision.sources import alltracker
+from everypoint.supervision.sources.base import SparseVideo
 from everypoint.trackers.trained.alltracker import network as alltracker_network
 from everypoint.trackers.trained.alltracker.network import AllTrackerNetwork, State, Window
 from everypoint.trackers.trained.alltracker.video import AllTrackerVideo

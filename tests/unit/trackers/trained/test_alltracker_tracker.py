@@ -11,7 +11,7 @@ from everypoint.trackers.base import TrackInputs, open_tracker
 from everypoint.trackers.clip import ClipTracker
 from everypoint.trackers.trained.alltracker import video as alltracker_video
 from everypoint.trackers.trained.alltracker.video import AllTrackerVideo
-from tests.unit.motion.inputs.depth.videos import frames_and_meta
+from tests.unit.supervision.depth.videos import frames_and_meta
 
 FRAMES = np.zeros((20, 48, 64, 3), np.uint8)
 QUERIES = np.array([[2, 10.0, 20.0], [0, 5.0, 5.0], [2, 60.0, 30.0], [19, 33.3, 12.7], [9, 30.0, 30.0]], np.float32)

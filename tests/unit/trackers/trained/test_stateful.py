@@ -14,7 +14,7 @@ from everypoint.pipeline.jobs import costs
 from everypoint.plugins import Tracker, TrackerError
 from everypoint.trackers.clip import ClipTracker
 from everypoint.trackers.track_inputs import TrackInputs
-from tests.unit.motion.inputs.depth.videos import frames_and_meta
+from tests.unit.supervision.depth.videos import frames_and_meta
 from tests.unit.trackers.trained import test_plugin
 from tests.unit.trackers.trained.test_plugin import FRAMES, PATH, QUERIES, TRUTH, centres
 

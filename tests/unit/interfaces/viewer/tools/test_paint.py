@@ -21,7 +21,7 @@ from tests.unit.interfaces.viewer.test_page import at
 from tests.unit.interfaces.viewer.test_page_study import download
 from tests.unit.interfaces.viewer.test_page_tracks import drag
 from tests.unit.interfaces.viewer.test_server import client, idle, put, state_of
-from tests.unit.motion.inputs.long_tracks import made as world
+from tests.unit.supervision.long_tracks import made as world
 
 visit, _quick = test_page.visit, test_page._quick
 RED = encoded(np.full((12, 12, 4), (255, 0, 0, 255), np.uint8))[0]
