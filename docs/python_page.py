@@ -1,7 +1,5 @@
 """Writes python.md, the page of the Python interface, from its docstrings: ``python docs/python_page.py``."""
 
-from __future__ import annotations
-
 import inspect
 import re
 import textwrap

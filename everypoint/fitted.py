@@ -1,7 +1,5 @@
 """Motion models in Python: ``everypoint.fit`` and ``everypoint.load_model``."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

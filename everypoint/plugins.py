@@ -1,7 +1,5 @@
 """How plug-ins describe themselves, and how the trackers of other packages are found. See ``docs/plugins.md``."""
 
-from __future__ import annotations
-
 import functools
 import inspect
 import numbers

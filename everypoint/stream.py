@@ -1,7 +1,5 @@
 """Live tracking from Python: one frame in, its positions out."""
 
-from __future__ import annotations
-
 import importlib
 import logging
 from collections import deque

@@ -3,8 +3,6 @@
 ``python -m tests.browser`` installs Debian's Chromium if there is none, or explains why it cannot (exit status 1).
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Installs plug-ins for a test, among them those that the manual prints."""
 
-from __future__ import annotations
-
 import os
 import re
 import tomllib

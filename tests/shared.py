@@ -1,7 +1,5 @@
 """Optional data: shared files (real videos, reference vectors) and cached assets. Tests skip without them."""
 
-from __future__ import annotations
-
 import atexit
 import functools
 import shutil

@@ -1,7 +1,5 @@
 """Which of the expensive suites a change needs. ``python -m tests.suites [all]`` prints their names for ``.ci/run``."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Iterable

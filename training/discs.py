@@ -1,7 +1,5 @@
 """The paths, surfaces and backgrounds of discs that any tracker should follow."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 

@@ -1,7 +1,5 @@
 """Fits the confidence and the error of ``draft``."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.base.track_arrays import empty_tracks

@@ -3,8 +3,6 @@
 A proposal gives one example from its key frames, and another from the points that a source of every frame disputes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple

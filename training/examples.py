@@ -4,8 +4,6 @@ DINOv2 is left out here, because it starts from decided tracks; see semantic_cal
 Debian's package libosmesa6 lets MuJoCo render without a display.
 """
 
-from __future__ import annotations
-
 import functools
 import zlib
 from pathlib import Path

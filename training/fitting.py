@@ -1,7 +1,5 @@
 """The regressions of weights.json."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Real footage with model-labelled tracks. The labels come from DIS, which has no weights."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 

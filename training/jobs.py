@@ -1,7 +1,5 @@
 """What a rule of the Snakefile beside this file tells its training."""
 
-from __future__ import annotations
-
 import functools
 import math
 import shutil

@@ -1,7 +1,5 @@
 """Pictures that bend, turn, change their light and cover each other, with the exact tracks of their points."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

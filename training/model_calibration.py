@@ -1,7 +1,5 @@
 """Fits the regressions of the fast models: their refinement, confidence and error."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Videos of puppets, cut from photographs, which turn, grow, shrink, bend, crease and swing their limbs."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import cv2

@@ -1,7 +1,5 @@
 """The record in each trained file of what it was made from: commit, seed, and digests of code, data and inputs."""
 
-from __future__ import annotations
-
 import ast
 import functools
 import hashlib

@@ -1,7 +1,5 @@
 """The last rule of the Snakefile: writes weights.json, with all regressions."""
 
-from __future__ import annotations
-
 from everypoint.base.artifacts import atomic
 from training import draft_calibration, example_files, semantic_calibration
 from training.example_files import ON_KEYS

@@ -1,7 +1,5 @@
 """Fits the selection's thresholds of visibility and the temperature of its confidence, on held-out examples."""
 
-from __future__ import annotations
-
 import itertools
 from collections import defaultdict
 from collections.abc import Sequence

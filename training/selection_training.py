@@ -1,7 +1,5 @@
 """The training of the selection's network on examples: candidates, their cues and the truth."""
 
-from __future__ import annotations
-
 import functools
 import math
 from collections.abc import Sequence

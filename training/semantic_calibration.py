@@ -1,7 +1,5 @@
 """Fits how DINOv2's matches are rated, on the points that the trained selection loses."""
 
-from __future__ import annotations
-
 import zlib
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Adds small things to a video: blurred and spinning ones in flight, and identical ones that cross, hide and queue."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import cv2

@@ -1,7 +1,5 @@
 """The media of sources.yaml. They are all that the training reads, apart from what it renders."""
 
-from __future__ import annotations
-
 import functools
 import json
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Videos of a blurred, bending surface without corners, before a moving camera that carries its own lamp."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import cv2

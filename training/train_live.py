@@ -4,8 +4,6 @@ The descriptors learn from rendered videos, and from real footage with model-lab
 the tracker's own runs, and never sees a video twice.
 """
 
-from __future__ import annotations
-
 import functools
 import itertools
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Fits fast motion models to training videos. From these, it fits their regressions and stores their examples."""
 
-from __future__ import annotations
-
 import functools
 
 import cv2

@@ -1,7 +1,5 @@
 """Trains the selection on the stored examples of quick and of the models. The Snakefile runs this."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Sequence
 

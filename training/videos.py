@@ -1,7 +1,5 @@
 """All training videos. A name is KIND.SEED, and always gives the same video. Only sources.yaml supplies real media."""
 
-from __future__ import annotations
-
 import functools
 import zlib
 from collections.abc import Callable

@@ -8,8 +8,6 @@ The networks are not trained again without a step. The time of the selection inc
 A step's time is its share of the processor time of a grid on goat, including the key frames that it needs.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import pkgutil

@@ -1,7 +1,5 @@
 """The labelled clips of the suites: one function per source, and the changes that ``suites.yaml`` can ask for."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import asdict, dataclass, replace
 from functools import partial

@@ -5,8 +5,6 @@
 The query mode is strided. A stopped run resumes in benchmarks/out/configured.
 """
 
-from __future__ import annotations
-
 import argparse
 import shutil
 from collections.abc import Sequence

@@ -10,8 +10,6 @@ Mirroring changes nothing of a tracker's quality, so its effect on single clips 
 Tracks are stored in benchmarks/out/gate under a digest of the whole package. Delete that folder to compare times.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import sys

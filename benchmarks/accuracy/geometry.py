@@ -11,8 +11,6 @@ The error of a path is the RMS distance of the camera's positions after a simila
 times on one thread. Options were chosen with all seven clips and those of DAVIS in view.
 """
 
-from __future__ import annotations
-
 import argparse
 import tempfile
 import time

@@ -9,8 +9,6 @@ inverted depth. Otherwise it is right if 90 % of its frames are solved. Options 
 Each result is stored at once, so a second call resumes. Delete the file after a change of the code.
 """
 
-from __future__ import annotations
-
 import argparse
 import itertools
 import json

@@ -1,7 +1,5 @@
 """Seeded variants of the clips with true cameras, as ordinary filming and editing make them."""
 
-from __future__ import annotations
-
 import subprocess
 from typing import NamedTuple
 

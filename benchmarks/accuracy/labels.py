@@ -6,8 +6,6 @@ The labels of a point are spread evenly. The first is its query, and the others 
 occlusions, so only positions count. Straight lines between the labels are the baseline.
 """
 
-from __future__ import annotations
-
 import argparse
 import time
 from pathlib import Path

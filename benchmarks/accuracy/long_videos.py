@@ -4,8 +4,6 @@ python benchmarks/accuracy/long_videos.py steps     # clips that are one step, f
 python benchmarks/accuracy/long_videos.py replay    # the kitchen, forwards and backwards for 4,000 frames
 """
 
-from __future__ import annotations
-
 import argparse
 import subprocess
 import tempfile

@@ -1,7 +1,5 @@
 """OpenCV's pyramidal Lucas-Kanade, the fastest tracker that people use in everypoint's place."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import cv2

@@ -11,8 +11,6 @@ frame that are wrong there and right in both neighbouring frames, while their tr
 Scores are kept in benchmarks/out/objects, so a run can be continued; delete it after a change.
 """
 
-from __future__ import annotations
-
 import argparse
 import functools
 import time

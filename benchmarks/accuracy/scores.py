@@ -3,8 +3,6 @@
 Shares are in %, and NaN if no label counts. Columns that count positions are pooled over clips by the tables.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -6,8 +6,6 @@ It prints the AJ of each seed on whole DAVIS clips and simulated robots. All see
 tracks. All 48 fits take about an hour of one core. They stay in benchmarks/out/seeds, so a stopped run resumes.
 """
 
-from __future__ import annotations
-
 import argparse
 
 import numpy as np

@@ -5,8 +5,6 @@
 It uses only the public interface of everypoint, so that ``PYTHONPATH`` may name the package of an earlier commit.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -34,8 +34,6 @@ Replica, KITTI and Sintel have no asset. It also leaves out balls/, domains/, lo
 folders vectors/ and promises/ beside data/. Tests that need one of these skip themselves.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import logging

@@ -1,7 +1,5 @@
 """Videos in memory with queries and their true tracks: the annotated clips, and rendered scenes."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Where benchmarks and tests find their clips."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

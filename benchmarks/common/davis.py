@@ -1,7 +1,5 @@
 """Where the built data has the clips of DAVIS, in the groups that its folders form."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

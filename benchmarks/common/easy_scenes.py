@@ -1,7 +1,5 @@
 """Seeded scenes that any tracker should master: one thing that nothing hides, before a still camera."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """What counts as a change of Python code, for the digests of trainings."""
 
-from __future__ import annotations
-
 import ast
 from pathlib import Path
 

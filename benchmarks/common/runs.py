@@ -1,7 +1,5 @@
 """Shared by the benchmarks of whole runs: data, the call of the workflow, overrides, and printed tables."""
 
-from __future__ import annotations
-
 import argparse
 import itertools
 import os

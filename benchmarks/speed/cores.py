@@ -6,8 +6,6 @@ It needs Linux, an idle machine and the authors' package ``cotracker``. CoTracke
 time does not depend on them. Each timing has a process of its own, and the table has the medians of alternating runs.
 """
 
-from __future__ import annotations
-
 import argparse
 import importlib.util
 import json

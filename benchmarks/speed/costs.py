@@ -6,8 +6,6 @@ For every rule: how many jobs, CPU seconds and memory measured and estimated, an
 worst. On a GPU (``--gpu``) elapsed seconds are compared instead. The constants of costs.py were chosen with it.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 from collections import defaultdict

@@ -8,8 +8,6 @@ cached weights. Both start at the same time, so they meet the same load; measure
 Like a newcomer, they have no shared data unless EVERYPOINT_SHARED is set. Their logs go to benchmarks/out/first-run.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import ctypes

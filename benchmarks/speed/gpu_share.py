@@ -6,8 +6,6 @@ The mock computes nothing. It takes a fixed time per pair, in the order of the c
 where it reads a result. All else is the flow job of `omnimotion-raft` at 854x480, without its imports.
 """
 
-from __future__ import annotations
-
 import argparse
 import tempfile
 import time

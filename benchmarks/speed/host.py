@@ -8,8 +8,6 @@ For a long clip, --mock-raft lets DIS answer in place of the network in the job 
 With PYTHONPATH set to another checkout, it measures that one.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import importlib

@@ -7,8 +7,6 @@ every video; a second one, which remembers them; and the plan for one file, whic
 starts. Seconds are processor time.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

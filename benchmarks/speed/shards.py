@@ -6,8 +6,6 @@
 Seconds are processor time, with that of all child processes.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

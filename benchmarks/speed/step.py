@@ -8,8 +8,6 @@ timed by itself, as the mean of successive steps with their draws, after those t
 the time that the whole schedule takes at this pace, and "compiling" includes the comparison with the plain step.
 """
 
-from __future__ import annotations
-
 import argparse
 import functools
 import gc

@@ -7,8 +7,6 @@ first frame and two in the middle one, from where they are tracked backwards too
 together, ffmpeg included, with shared pages counted once. Overlays are not drawn.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import os

@@ -6,8 +6,6 @@ Each run includes Snakemake's start, the overlays and the report. A small run be
 Single times vary by a fifth, so the table has the medians of alternating runs.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -1,7 +1,5 @@
 """Digests that name stored clips and tracks."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What the rules of ``benchmarks/Snakefile`` do besides tracking: score, and run a script."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

@@ -3,8 +3,6 @@
 python -m benchmarks.workflow.plan    # lists the outdated rows
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The README's plot of accuracy against time, from the rows of the suite ``whole``."""
 
-from __future__ import annotations
-
 import io
 import math
 from typing import NamedTuple

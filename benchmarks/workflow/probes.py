@@ -4,8 +4,6 @@ A tracker has a *version*, which stays the same as long as its tracks of these c
 ``benchmarks/results/probes/`` records that version, with the package and the processor that gave it.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import tempfile

@@ -1,7 +1,5 @@
 """The committed CSV files in ``benchmarks/results/``, and the origin that each of their rows records."""
 
-from __future__ import annotations
-
 import csv
 import io
 import platform

@@ -1,7 +1,5 @@
 """Reads ``benchmarks/suites.yaml``, the list of all that ``make results`` measures."""
 
-from __future__ import annotations
-
 import functools
 from pathlib import Path
 from typing import Any, Literal

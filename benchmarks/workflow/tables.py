@@ -4,8 +4,6 @@ A block begins with the line ``<!-- table: NAME -->`` and ends with ``<!-- end -
 block shows the file of a script as it is.
 """
 
-from __future__ import annotations
-
 import re
 import statistics
 from collections.abc import Callable, Sequence

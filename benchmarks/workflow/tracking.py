@@ -1,7 +1,5 @@
 """Tracks a folder of clips with the package of this checkout, or with that of an earlier commit."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

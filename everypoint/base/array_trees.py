@@ -1,7 +1,5 @@
 """Nested named tuples of arrays that have one row per point, such as the state of a tracker."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any, cast
 

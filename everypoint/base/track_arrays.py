@@ -1,7 +1,5 @@
 """Tracks as arrays, as all trackers and models pass them on."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple

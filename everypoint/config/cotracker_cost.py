@@ -3,8 +3,6 @@
 The constants were measured with the package's offline model of version 3 and synthetic weights.
 """
 
-from __future__ import annotations
-
 import math
 
 from everypoint.config.cost import Cost, Size

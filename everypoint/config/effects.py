@@ -3,8 +3,6 @@
 ``tests/unit/motion/test_option_effects.py`` compares these rules with real fits.
 """
 
-from __future__ import annotations
-
 import functools
 import logging
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """The options of an experiment: variants of presets, and the table and the figures that compare them."""
 
-from __future__ import annotations
-
 from typing import Annotated, Any, Literal
 
 from pydantic import ConfigDict, Field, PositiveInt

@@ -3,8 +3,6 @@
 They are no parameter of the model's job, so changing ``refine`` fits nothing again.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from everypoint.config.trackers import ModelPreset

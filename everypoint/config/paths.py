@@ -1,7 +1,5 @@
 """Environment variables in the paths of a configuration, such as ``$SCRATCH/store``."""
 
-from __future__ import annotations
-
 import os
 import re
 from typing import Annotated

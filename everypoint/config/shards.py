@@ -1,7 +1,5 @@
 """Options for many clips: the rows of a list, and the section ``shards``."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Annotated, Any
 

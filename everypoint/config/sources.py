@@ -1,7 +1,5 @@
 """How lists of clips and containers are read: the sections ``lists`` and ``containers``."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 from pydantic import Field

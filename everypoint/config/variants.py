@@ -1,7 +1,5 @@
 """Resolves variants and seeds into runs. A run is a method with one seed, and its name is that of its folders."""
 
-from __future__ import annotations
-
 import graphlib
 import json
 import re

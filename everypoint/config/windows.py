@@ -1,7 +1,5 @@
 """How a long video is divided into temporal windows, each of which gets a motion model of its own."""
 
-from __future__ import annotations
-
 from pydantic import Field, NonNegativeInt
 
 from everypoint.config.base import Options

@@ -1,7 +1,5 @@
 """A disk cache for the flows and features of the steps that are passed in both directions of time."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import shutil

@@ -1,7 +1,5 @@
 """Which shard each clip belongs to. A clip never moves, so a change costs only the shards that it touches."""
 
-from __future__ import annotations
-
 import collections
 import functools
 import os

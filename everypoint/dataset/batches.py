@@ -1,7 +1,5 @@
 """Collates the tracks of clips with different numbers of frames and points into padded tensors."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NotRequired, TypedDict
 

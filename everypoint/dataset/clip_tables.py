@@ -1,7 +1,5 @@
 """The table of a shard, with one row per clip. docs/datasets.md explains the columns."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path

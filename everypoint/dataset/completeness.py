@@ -1,7 +1,5 @@
 """Compares the files of a data set with the clips that its last run has recorded."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterator
 from pathlib import Path

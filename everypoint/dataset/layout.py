@@ -1,7 +1,5 @@
 """Where the files of a data set are. Cluster jobs import this module when they start, so it does without pyarrow."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The columns that a list or a container adds to the table of clips. Their names and types differ between runs."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any

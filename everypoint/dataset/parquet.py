@@ -1,7 +1,5 @@
 """What both kinds of Parquet files share: the version of the schema, checksums, and errors that name the file."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Iterator

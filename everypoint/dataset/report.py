@@ -1,7 +1,5 @@
 """The report of a data set. Its size does not depend on the number of clips."""
 
-from __future__ import annotations
-
 import base64
 import collections
 import hashlib

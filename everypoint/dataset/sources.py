@@ -1,7 +1,5 @@
 """Decodes the frames of a data set's clip again, which the data set does not store."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

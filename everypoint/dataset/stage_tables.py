@@ -3,8 +3,6 @@
 Each clip is one row group. Arrays of several dimensions are stored as lists, row by row.
 """
 
-from __future__ import annotations
-
 import functools
 import re
 from collections.abc import Mapping, Sequence

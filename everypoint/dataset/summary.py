@@ -1,7 +1,5 @@
 """Counts the clips of a data set, and groups their failures and warnings by cause."""
 
-from __future__ import annotations
-
 import collections
 import os
 import re

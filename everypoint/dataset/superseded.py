@@ -3,8 +3,6 @@
 Their digests cannot tell that, because these also differ between clips with other ranges or files beside them.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping
 from pathlib import Path

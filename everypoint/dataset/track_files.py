@@ -5,8 +5,6 @@ all its row groups, so a file holds few clips, whatever the size of a shard. Fla
 lists. Floats compress only after a byte-stream split, which stores their equal leading bytes together.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Iterable, Mapping

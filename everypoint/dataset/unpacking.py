@@ -1,7 +1,5 @@
 """Writes one clip of a data set as the results of a run without shards, which the viewer opens."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Reads the results of a run without shards, which has one folder per video, as the clips of a data set."""
 
-from __future__ import annotations
-
 import csv
 import json
 from collections.abc import Mapping

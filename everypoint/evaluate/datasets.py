@@ -4,8 +4,6 @@ All tracks are queried in the first frame. A share without any label is nan here
 The readers in :mod:`everypoint.data.video.datasets` name their sources.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any
 

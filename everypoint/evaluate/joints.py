@@ -4,8 +4,6 @@ All joints are queried in the first labelled frame. A later visible label is rig
 the root of the animal's area, whatever visibility is predicted.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

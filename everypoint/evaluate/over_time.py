@@ -4,8 +4,6 @@ AJ_RD is that of TAPNext++ (``tapnet/tapnextpp/metrics/aj_rd.py`` in google-deep
 :mod:`everypoint.evaluate.tapvid`: tracks [N, T, 2] in pixels at 256x256, and occlusion bool [N, T].
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.base.track_arrays import has_position

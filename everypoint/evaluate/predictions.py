@@ -1,7 +1,5 @@
 """Read the predictions for ``everypoint evaluate``, whatever program wrote them, and pair them with the queries."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ A tracker is almost exact in the query frame, however bad it is elsewhere. So a 
 brings the tracks much closer to their queries, or if most tracks miss them by far. Distances are in pixels at 256x256.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 If they contradict the flow, the common mistakes are tried, so that the message can name the cause.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 

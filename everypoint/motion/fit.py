@@ -1,7 +1,5 @@
 """Fits the motion model of one video to its long tracks or matches."""
 
-from __future__ import annotations
-
 import importlib
 import logging
 import zlib

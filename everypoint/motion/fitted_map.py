@@ -1,7 +1,5 @@
 """The differentiable map of a finished model: it validates arguments, and chooses temporal windows and depths."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """What every motion model offers: it anchors a pixel once, places it in any frame, and tells whether it is seen."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any, NamedTuple
 

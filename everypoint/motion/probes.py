@@ -3,8 +3,6 @@
 A file holds only parameters and buffers. A plug-in may depend on more: plain attributes, files, or its own code.
 """
 
-from __future__ import annotations
-
 import torch
 from torch import Tensor
 

@@ -1,7 +1,5 @@
 """The motion model of a long video: one model per temporal window, of which few are in memory at a time."""
 
-from __future__ import annotations
-
 import functools
 import os
 from collections.abc import Callable

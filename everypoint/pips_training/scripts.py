@@ -4,8 +4,6 @@ It hands the path of Python to a shell without quotes, so every job fails if tha
 many users do. On Windows that shell is cmd.exe, which also splits paths at ``&`` and cannot work in a network folder.
 """
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import inspect

@@ -1,7 +1,5 @@
 """The training of PIPs++: steps, validation and log. Samples depend only on the seed and their number."""
 
-from __future__ import annotations
-
 import logging
 import math
 import time

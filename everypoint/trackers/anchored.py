@@ -4,8 +4,6 @@ Each label is tracked to its neighbours (``stretches``), and ``fusion`` joins th
 of one call share windows and a learned appearance, so their tracks depend on each other, but not on their order.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Many points, tracked block by block, so that memory does not grow with their number."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Lets newly trained weights stand in for the bundled ones, so that each training can track with those before it."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Iterator

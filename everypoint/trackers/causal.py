@@ -1,7 +1,5 @@
 """What ``everypoint.Stream`` needs of a tracker that answers each frame from the past alone."""
 
-from __future__ import annotations
-
 from typing import NamedTuple, Protocol
 
 import numpy as np

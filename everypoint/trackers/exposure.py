@@ -1,7 +1,5 @@
 """Protects the points of a stream from a camera's exposure: dark starts, black frames, flashes and dimming."""
 
-from __future__ import annotations
-
 from collections import deque
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@ each frame. Where paths agree with that choice, their average is the position, s
 All scores are log odds, and distances count in pixels of a square with the side ``SIDE_PX`` and the frame's area.
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.base.track_arrays import TracksWithError, cheapest_path

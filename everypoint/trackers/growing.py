@@ -3,8 +3,6 @@
 Both sweeps of a point advance on demand, so the result does not depend on the order of the steps.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, MutableMapping, Sequence
 from typing import Protocol
 

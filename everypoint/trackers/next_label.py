@@ -1,7 +1,5 @@
 """Proposes the frames in which a label would help the most points."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.base.artifacts.stored_tracks import DOUBTFUL, Tracks

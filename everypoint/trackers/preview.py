@@ -3,8 +3,6 @@
 ``Clip.follow``, napari and the viewer all collect them in :class:`LiveTracks`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from enum import IntEnum
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """A grid that refills: new points start wherever a part of a frame has no visible one."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Sequence
 from dataclasses import replace

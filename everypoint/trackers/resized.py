@@ -1,7 +1,5 @@
 """Converts between the working frames of a video and the enlarged ones that its model was fitted to."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 from dataclasses import replace

@@ -3,8 +3,6 @@
 A flash, darkness or a covered lens ends no shot if the view returns. Points are occluded during such an interruption.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Sequence
 from typing import Any

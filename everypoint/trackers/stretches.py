@@ -4,8 +4,6 @@ A *stretch* is the frames between two neighbouring labels of a point, or beyond 
 overlap share a *window* of frames, which the tracker prepares once.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

@@ -1,7 +1,5 @@
 """What every tracker and motion model reads of a video."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 

@@ -4,8 +4,6 @@ A test puts a fake in the place of the real one by :func:`install_cotracker`; a 
 ``PYTHONPATH=tests/fakes``. :func:`cotracker_weights` writes a weight file that the fake accepts.
 """
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 from types import ModuleType

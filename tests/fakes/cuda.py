@@ -10,8 +10,6 @@ Not seen: what CUDA's own kernels do, and what happens inside of torch's functio
 torch's ``FakeTensorMode`` has no values, so no stage could finish in it.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections import Counter
 from collections.abc import Iterator

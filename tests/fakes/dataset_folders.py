@@ -3,8 +3,6 @@
 Each writer takes the folder of the data set and a :class:`Scene`, and returns that folder.
 """
 
-from __future__ import annotations
-
 import gzip
 import json
 from typing import NamedTuple

@@ -5,8 +5,6 @@ pickler writes them, and a test checks that the bytes are those of real arrays. 
 layout. ``tapnet`` is github.com/google-deepmind/tapnet at c2cbab8.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import math

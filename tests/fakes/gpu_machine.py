@@ -3,8 +3,6 @@
 Messages are those of torch 2.11. As on a real GPU, a seed gives other random numbers than on the CPU.
 """
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ Only the values are made up. Nothing here comes from everypoint's own networks: 
 authors' code creates, and torchvision and CoTracker create theirs themselves.
 """
 
-from __future__ import annotations
-
 import functools
 import re
 from collections import OrderedDict

@@ -4,8 +4,6 @@ tests/unit/motion/training/test_captured.py shows on a CPU that nothing of a ste
 only CUDA has: streams, memory of graphs, waiting.
 """
 
-from __future__ import annotations
-
 import contextlib
 import gc
 import itertools

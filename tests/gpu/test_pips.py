@@ -1,7 +1,5 @@
 """PIPs++ on CUDA is what it is on a CPU, in any chunks; a step trains there. Skipped where there is no such device."""
 
-from __future__ import annotations
-
 import copy
 
 import pytest

@@ -1,7 +1,5 @@
 """What computes on a CPU computes the same on CUDA. Skipped where there is no such device."""
 
-from __future__ import annotations
-
 import functools
 
 import numpy as np

@@ -3,8 +3,6 @@
 Every check reads the content of a file and yields its findings. None of them runs any code that it reads.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

@@ -1,7 +1,5 @@
 """The layers of the library: a package imports only from packages in lower layers, and no files form a circle."""
 
-from __future__ import annotations
-
 import ast
 import functools
 import graphlib

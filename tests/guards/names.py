@@ -1,7 +1,5 @@
 """Full names of the functions that a module calls, resolved through its imports."""
 
-from __future__ import annotations
-
 import ast
 
 

@@ -1,7 +1,5 @@
 """Rules and their directives, read from the text of a Snakefile, which is not Python."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

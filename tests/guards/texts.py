@@ -1,7 +1,5 @@
 """Forbidden text in any file: hosts of package registries, paths of one machine, unsafe unpickling."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -4,8 +4,6 @@ Writing is allowed inside ``with atomic_path(...)``, and in a function that is p
 writer's ``add``.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

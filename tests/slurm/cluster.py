@@ -19,8 +19,6 @@ Each cluster has its own folder and ports, so several can run at once. Its clien
 do at sites with ``module load slurm``.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import fcntl

@@ -1,7 +1,5 @@
 """Runs of the real Snakefile, with the profile that users have, on a real SLURM of this machine alone."""
 
-from __future__ import annotations
-
 import contextlib
 import copy
 import itertools

@@ -1,7 +1,5 @@
 """The test cluster is as strict as a real one, and cannot be reached from other machines."""
 
-from __future__ import annotations
-
 import ipaddress
 import os
 import signal

@@ -1,7 +1,5 @@
 """A training of PIPs++ on both nodes of a real cluster."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.slurm.cluster import GPUS, NODES

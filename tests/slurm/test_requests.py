@@ -1,7 +1,5 @@
 """What a fit requests from a real cluster, and what a time limit costs."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Sites with their own rules: either the check says "Ready" and the run succeeds, or both fail and name the cause."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

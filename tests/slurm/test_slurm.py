@@ -1,7 +1,5 @@
 """What a real cluster does to a run: GPUs, the same bytes as a local run, and every way to be interrupted."""
 
-from __future__ import annotations
-
 import copy
 import os
 import signal

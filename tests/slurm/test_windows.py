@@ -1,7 +1,5 @@
 """The temporal windows of one video on a real cluster."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

@@ -1,7 +1,5 @@
 """The Python interface gives what the workflow's stages give, and leaves nothing behind."""
 
-from __future__ import annotations
-
 import gc
 import inspect
 import shutil

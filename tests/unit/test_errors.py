@@ -1,7 +1,5 @@
 """Errors are one clear sentence: what, why, cure."""
 
-from __future__ import annotations
-
 import inspect
 import pickle
 

@@ -1,7 +1,5 @@
 """``everypoint export --format stmap``: from a video or saved dense tracks to a folder of maps."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

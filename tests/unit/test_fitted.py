@@ -1,7 +1,5 @@
 """``everypoint.fit`` and ``everypoint.load_model``, on a square that slides over a background."""
 
-from __future__ import annotations
-
 import gc
 import logging
 import signal

@@ -1,7 +1,5 @@
 """Coordinates: hand numbers, loops as oracles, OpenCV's resize as the judge of the resize rule."""
 
-from __future__ import annotations
-
 import doctest
 import math
 import subprocess

@@ -1,7 +1,5 @@
 """Rules of the project that ruff cannot check, over every tracked file. Each check is also shown to find violations."""
 
-from __future__ import annotations
-
 import ast
 import collections
 import itertools
@@ -107,7 +105,7 @@ def test_no_folder_is_crowded():
     names = [name for name in modules("everypoint/") if not name.endswith("__init__.py")]
     counts = collections.Counter(name.rpartition("/")[0] for name in names)
     assert {folder: count for folder, count in counts.items() if count > 25} == {}
-    assert len({name.split("/")[1] for name in names if name.count("/") > 1}) == 12
+    assert len({name.split("/")[1] for name in names if name.count("/") > 1}) == 13
 
 
 def test_no_files_import_each_other_in_a_circle():

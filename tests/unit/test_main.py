@@ -1,7 +1,5 @@
 """The command line: discovery of commands, exit codes, quick start."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -3,8 +3,6 @@
 See :mod:`tests.fakes.cuda`. Devices are chosen as in a job. A new method needs a line in :data:`METHODS`.
 """
 
-from __future__ import annotations
-
 import copy
 import logging
 from collections.abc import Callable

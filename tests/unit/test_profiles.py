@@ -1,7 +1,5 @@
 """The profiles agree with each other and with the rules."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

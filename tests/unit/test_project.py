@@ -1,7 +1,5 @@
 """The project's own files agree with each other: pins, lock, environments, package data, Makefile."""
 
-from __future__ import annotations
-
 import ast
 import os
 import re

@@ -1,7 +1,5 @@
 """Every public call answers for videos of odd, small and narrow sizes, with results in the video's own pixels."""
 
-from __future__ import annotations
-
 import contextlib
 
 import cv2

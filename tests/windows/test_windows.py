@@ -1,7 +1,5 @@
 """What users do, with Windows' Python under Wine, from a wheel, in a folder with a space, an umlaut and an &."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import shutil

@@ -7,8 +7,6 @@ Wine comes from apt, Python from conda-forge through micromamba. All else is in 
 ``EVERYPOINT_WINE`` names. Python lies in a folder with a space and an umlaut, as it does for many users.
 """
 
-from __future__ import annotations
-
 import contextlib
 import importlib
 import os

@@ -1,7 +1,5 @@
 """Whole small runs of the real Snakefile, in folders of their own."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import hashlib

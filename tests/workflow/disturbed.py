@@ -7,8 +7,6 @@ job of SLURM. Results are deleted first, so later jobs must not need them.
 stdin: JSON, [how, words of its command] per job. stdout: JSON, one answer per job.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import resource

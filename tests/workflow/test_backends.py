@@ -3,8 +3,6 @@
 Weights that cannot be had are random or made by formula, under the names and shapes of the real ones.
 """
 
-from __future__ import annotations
-
 import contextlib
 import io
 import json

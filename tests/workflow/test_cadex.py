@@ -1,7 +1,5 @@
 """CaDeX++ through the real workflow, small enough for seconds: flows, an exact depth prior, long-range matches."""
 
-from __future__ import annotations
-
 import json
 
 import numpy as np

@@ -1,7 +1,5 @@
 """What a run was said to write, against what it wrote."""
 
-from __future__ import annotations
-
 import re
 
 import cv2

@@ -1,7 +1,5 @@
 """Exports of a run: every format that is asked for, made once, each where docs/export.md says."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """What users do wrong: one sentence each, the other videos finish, the exit code is not 0."""
 
-from __future__ import annotations
-
 import re
 
 import numpy as np

@@ -1,7 +1,5 @@
 """A folder of videos of every kind: all outputs, nothing twice, only what a change needs."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """What runs again after a change, asked of Snakemake itself."""
 
-from __future__ import annotations
-
 import os
 import re
 from contextlib import contextmanager

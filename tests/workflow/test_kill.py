@@ -1,7 +1,5 @@
 """kill -9 of the whole workflow at any moment, then the same command again: the same tracks, nothing done twice."""
 
-from __future__ import annotations
-
 import contextlib
 import random
 import re

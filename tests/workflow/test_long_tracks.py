@@ -1,7 +1,5 @@
 """Models that learn from long tracks, through the whole workflow; and the models of an earlier release."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

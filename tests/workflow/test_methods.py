@@ -1,7 +1,5 @@
 """Several presets over one video: what they share is computed once, also when a preset is added later."""
 
-from __future__ import annotations
-
 import json
 import os
 

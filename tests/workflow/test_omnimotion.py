@@ -1,7 +1,5 @@
 """OmniMotion and its variants through the real workflow, small enough for seconds."""
 
-from __future__ import annotations
-
 import json
 
 import numpy as np

@@ -1,7 +1,5 @@
 """PIPs++ through the real workflow: as a tracker, and its test on a data set. Weights are made by formula."""
 
-from __future__ import annotations
-
 import json
 import pickle
 from pathlib import Path

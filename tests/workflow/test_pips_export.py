@@ -1,7 +1,5 @@
 """A rendered data set in PointOdyssey's layout, the export rules on it, and the reader of what they wrote."""
 
-from __future__ import annotations
-
 import json
 
 import numpy as np

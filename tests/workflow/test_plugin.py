@@ -1,7 +1,5 @@
 """Methods that live in another package: an option class, the code and an entry point are all that it takes."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """The code and the configurations of docs/plugins.md, as a reader would copy them."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """A mask beside a video is propagated by a cached stage, and a grid refills within masks."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 from PIL import Image

@@ -3,8 +3,6 @@
 docs/reliability.md lists which test shows which promise.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """A video that several jobs share: the same tracks, bit for bit, and cut again without a trace of the old cut."""
 
-from __future__ import annotations
-
 import pytest
 
 from everypoint.applications.report.collect import shard_logs

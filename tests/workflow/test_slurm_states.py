@@ -3,8 +3,6 @@
 A real one has its own tests (tests/slurm). These run everywhere, and bring about what a real cluster rarely does.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """Data sets, shots, and runs without a network."""
 
-from __future__ import annotations
-
 import json
 import pickle
 

@@ -1,7 +1,5 @@
 """No stale results, nothing overwritten, and nothing executed that lies beside the videos."""
 
-from __future__ import annotations
-
 import os
 import shutil
 

@@ -1,7 +1,5 @@
 """``everypoint run`` as people see it: stopped in the middle, started again, with a video that is broken."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

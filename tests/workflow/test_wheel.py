@@ -1,7 +1,5 @@
 """A wheel that is built from the source distribution, and installed away from the checkout."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

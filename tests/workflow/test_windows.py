@@ -1,7 +1,5 @@
 """A video with a cut that is fitted in temporal windows, through the whole workflow."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 import pytest

@@ -5,8 +5,6 @@ a program that stands in for ``python``. It is also ``sys.executable`` of the fo
 Killing it kills its fork. Tests of other signals, and of how an interpreter starts, need the real one.
 """
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import functools

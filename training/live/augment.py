@@ -1,7 +1,5 @@
 """Variations of a video with known tracks: frame rates, dropped frames, light, zooms, small fast things and cuts."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Fits the two thresholds of the live tracker's choice on videos that it has not learned from."""
 
-from __future__ import annotations
-
 import numpy as np
 from scipy.special import expit, logit
 

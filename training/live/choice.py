@@ -1,7 +1,5 @@
 """Trains the network that chooses among the live tracker's candidates."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

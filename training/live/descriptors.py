@@ -1,7 +1,5 @@
 """Trains the live tracker's descriptors: a point of one crop must find its own position in a crop of another frame."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import cv2

@@ -4,8 +4,6 @@ Each choice is the start of the next step, so the network must learn from the st
 (DAgger; Ross et al., 2011).
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.geometry import raster_to_index, scale_raster

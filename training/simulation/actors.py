@@ -3,8 +3,6 @@
 Each function takes the times [T] in frames, and returns rigid parts. A speed is in metres per frame.
 """
 
-from __future__ import annotations
-
 import itertools
 
 import numpy as np

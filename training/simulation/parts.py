@@ -1,7 +1,5 @@
 """Rigid parts, their materials, and the smooth random paths on which they move. Lengths are metres, and z is up."""
 
-from __future__ import annotations
-
 import colorsys
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Random scenes with their cameras: a robot at a table or in a workshop, movers in a field or in a studio."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

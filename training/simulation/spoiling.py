@@ -1,7 +1,5 @@
 """What cameras and codecs do to clean renderings."""
 
-from __future__ import annotations
-
 import tempfile
 from pathlib import Path
 

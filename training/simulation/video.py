@@ -1,7 +1,5 @@
 """Renders a random scene, finds the exact tracks of its points, and spoils the frames as cameras do."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

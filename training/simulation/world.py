@@ -1,7 +1,5 @@
 """A scene as a model of MuJoCo, which renders it and tells by rays what each pixel shows."""
 
-from __future__ import annotations
-
 import os
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Simulates scenes of robosuite and Meta-World. The order of the random draws defines the clips."""
 
-from __future__ import annotations
-
 import importlib.metadata
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Writes NAME.mp4 and its exact tracks: ``python -m benchmarks.common.robots.render FOLDER NAME``."""
 
-from __future__ import annotations
-
 import contextlib
 import sys
 from pathlib import Path

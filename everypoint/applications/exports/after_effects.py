@@ -1,7 +1,5 @@
 """Keyframes to paste onto a layer of After Effects. Its y goes down, and angles go clockwise."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Write a Python script that adds tracks or a surface to Blender's clip editor."""
 
-from __future__ import annotations
-
 import dataclasses
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Write a Python script that adds a shot's camera and points to a scene of Blender."""
 
-from __future__ import annotations
-
 import logging
 
 import numpy as np

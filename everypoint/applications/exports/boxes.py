@@ -1,7 +1,5 @@
 """Objects as MOTChallenge's boxes and as a COCO data set, for tools that score trackers or train detectors."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Write cameras and depth for COLMAP, nerfstudio, Blender and TAPVid-3D."""
 
-from __future__ import annotations
-
 import functools
 import logging
 import os

@@ -3,8 +3,6 @@
 COLMAP has our conventions: OpenCV's axes, and the first pixel's centre at (0.5, 0.5).
 """
 
-from __future__ import annotations
-
 import struct
 from itertools import chain
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Exports of what follows from tracks: measures, training labels, and the motion of a surface."""
 
-from __future__ import annotations
-
 import functools
 import logging
 import os

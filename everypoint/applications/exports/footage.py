@@ -1,7 +1,5 @@
 """The frames from which tracks were made, read again at their own size, and held still."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A folder of a DeepLabCut project's ``labeled-data``: whose images it holds, and which of its labels we wrote."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import logging

@@ -1,7 +1,5 @@
 """Tracks as training labels in a project of DeepLabCut: images and ``CollectedData_SCORER`` in ``labeled-data``."""
 
-from __future__ import annotations
-
 import csv
 import io
 import math

@@ -1,7 +1,5 @@
 """Write masks or paint from any source: one image per frame, named like the frame, and a video that shows them."""
 
-from __future__ import annotations
-
 import functools
 import os
 from collections.abc import Iterable, Iterator

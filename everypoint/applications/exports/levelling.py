@@ -1,7 +1,5 @@
 """Turns a shot's world so that it is level, where its cameras show which way is up."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.applications.reconstruction.result import Geometry, Shot

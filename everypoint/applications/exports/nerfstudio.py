@@ -1,7 +1,5 @@
 """A shot as nerfstudio's ``transforms.json``: https://docs.nerf.studio/quickstart/data_conventions.html"""
 
-from __future__ import annotations
-
 import json
 
 from everypoint.applications.exports.blender_camera import in_blender_axes

@@ -1,7 +1,5 @@
 """Nodes to paste into Nuke. Its origin is the lower left corner of the frame, and angles go anticlockwise."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """Resamples frames for an ideal camera: gaussian-splatting refuses distortion, and ignores the principal point."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 

@@ -1,7 +1,5 @@
 """Positions, speeds, distances and angles over time, each with the uncertainty that follows from the tracks' own."""
 
-from __future__ import annotations
-
 import logging
 import os
 from collections.abc import Iterator, Mapping

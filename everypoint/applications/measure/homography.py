@@ -1,7 +1,5 @@
 """Maps from one view of a plane to another, as matrices [3, 3]."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 

@@ -1,7 +1,5 @@
 """Applies and removes the distortion of a lens, as OpenCV models it."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 

@@ -1,7 +1,5 @@
 """The motion of a flat surface, or of the camera, from the tracks on it."""
 
-from __future__ import annotations
-
 import functools
 import logging
 from dataclasses import dataclass

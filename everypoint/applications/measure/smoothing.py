@@ -3,8 +3,6 @@
 SciPy's filter needs even time steps and no gaps.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

@@ -1,7 +1,5 @@
 """From pixels to metres, and from frames to seconds."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.applications.measure.homography import fitted, mapped

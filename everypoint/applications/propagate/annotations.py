@@ -1,7 +1,5 @@
 """Reads what people have drawn on frames: masks with one or more objects, or paint on a transparent layer."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping, Sequence
 from pathlib import Path

@@ -3,8 +3,6 @@
 A long video is crossed in temporal windows. Each looks back to its first frame, the last of the window before.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace

@@ -7,8 +7,6 @@ Many objects share a few channels of votes, so that time and memory do not depen
 without features, which are too coarse for small objects and cannot tell such channels apart.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 A shadow or a highlight changes the brightness of a surface, but leaves its texture. An occluder replaces both.
 """
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 

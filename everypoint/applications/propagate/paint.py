@@ -4,8 +4,6 @@ Each connected piece gets a warp from ``shapes``, and its occlusions and light f
 several surfaces has no such warp, and is left to ``per_pixel``.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple

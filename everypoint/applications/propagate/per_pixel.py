@@ -4,8 +4,6 @@ Every pixel looks up its paint in that frame, so there are no holes and nothing 
 warped frame removes the last pixels of error. Where the two then look different, something covers the paint.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 import cv2

@@ -1,7 +1,5 @@
 """Propagates annotated frames through a video, and joins what they give."""
 
-from __future__ import annotations
-
 import functools
 import os
 from collections.abc import Iterator, Sequence

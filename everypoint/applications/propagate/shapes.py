@@ -3,8 +3,6 @@
 Positions are index points of the working frames. A warp first bends the painted frame, then applies a homography.
 """
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 from scipy.ndimage import gaussian_filter1d

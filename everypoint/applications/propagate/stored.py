@@ -3,8 +3,6 @@
 Each has a file ``layers/PRESET/DIGEST.npz`` in the results of its video.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 from collections.abc import Iterable, Mapping

@@ -5,8 +5,6 @@ it is in every frame. Where the tracker sees it elsewhere, the selection decides
 Every track is treated by itself, so the result does not depend on the other points.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import NamedTuple
 

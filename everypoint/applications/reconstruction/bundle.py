@@ -4,8 +4,6 @@ No track lasts more than about 64 key frames, so the system of the cameras is ba
 at once, with one scale, in a time that grows linearly with its frames.
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Sequence
 from enum import Enum

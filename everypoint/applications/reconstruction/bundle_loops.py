@@ -12,8 +12,6 @@ s = radial * r^2. A shape of 0 is OpenCV's k1 alone, and an equidistant fisheye 
 two terms cannot follow a wide lens into the corners, and the focal length would absorb its error.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

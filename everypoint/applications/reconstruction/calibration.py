@@ -3,8 +3,6 @@
 Deviations are those of :meth:`Bundle.intrinsic_estimate`. True errors are several times as large.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The inner parameters of a camera: from pixels to rays and back."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

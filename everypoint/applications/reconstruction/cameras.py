@@ -1,7 +1,5 @@
 """From a video's frames to the cameras and the points of all its shots."""
 
-from __future__ import annotations
-
 import itertools
 import logging
 from collections.abc import Iterator

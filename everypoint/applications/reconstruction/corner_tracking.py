@@ -4,8 +4,6 @@ Each frame is matched with the last key frame, and becomes one itself once the p
 drift nor age while the camera rests.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Tracks of corners: few, but sharp ones, as bundle adjustment needs them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import cached_property
 

@@ -1,7 +1,5 @@
 """Depth from the camera's own motion, as a model's prior. What moves gets the nearest known depth, and is masked."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

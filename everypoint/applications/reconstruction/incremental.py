@@ -1,7 +1,5 @@
 """Solves cameras frame after frame, and then all of them together."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

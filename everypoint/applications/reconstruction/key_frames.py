@@ -1,7 +1,5 @@
 """Solves a shot on its key frames, and locates the frames between them afterwards."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.applications.reconstruction.bundle import Bundle, Freedom

@@ -1,7 +1,5 @@
 """Finds the corners that are fixed to the image, such as those of subtitles, a logo or a car's bonnet."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.applications.reconstruction.bundle import weighted_quantile

@@ -6,8 +6,6 @@ that is left corrects it. A plain wall has no flow of its own, so it stays betwe
 All of this happens in small, undistorted frames. Positions are index coordinates of their cells.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 from typing import NamedTuple

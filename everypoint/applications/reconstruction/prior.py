@@ -4,8 +4,6 @@ A network sees only key frames, and optical flow carries its depth to the frames
 not the right distances, so each frame's depth is multiplied by a smooth correction that comes from the parallax.
 """
 
-from __future__ import annotations
-
 import itertools
 import logging
 from collections.abc import Iterator

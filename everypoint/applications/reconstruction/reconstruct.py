@@ -1,7 +1,5 @@
 """The steps from a video to its geometry."""
 
-from __future__ import annotations
-
 import logging
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The cameras, points and depth of a video, and their files."""
 
-from __future__ import annotations
-
 import json
 import os
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Lets the selection choose between a tracker's positions and those that the cameras predict."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Several starts for a moving camera. From a wrong first direction, an adjustment finds a mirrored or bent scene."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import cycle
 

@@ -1,7 +1,5 @@
 """Decides what the camera of one shot does: the simplest model that explains the tracks nearly as well as any."""
 
-from __future__ import annotations
-
 from typing import Literal, NamedTuple
 
 import numpy as np

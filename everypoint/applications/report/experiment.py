@@ -1,7 +1,5 @@
 """Compares the methods of an experiment: means and spreads over seeds, and paired differences over videos."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The folder in which an experiment keeps its table, its scores and its figures, which later runs leave alone."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

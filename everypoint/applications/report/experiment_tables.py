@@ -1,7 +1,5 @@
 """The table of an experiment as text: for the page, and as CSV, Markdown and LaTeX."""
 
-from __future__ import annotations
-
 import csv
 import io
 import re

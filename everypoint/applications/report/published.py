@@ -1,7 +1,5 @@
 """The mean scores on one of the field's data sets, with its protocol and the published scores."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from everypoint.applications.report.experiment_tables import TextTable

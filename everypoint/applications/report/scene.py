@@ -1,7 +1,5 @@
 """What the report shows of a video's geometry: pictures of its depth, and the data for ``templates/scene.js``."""
 
-from __future__ import annotations
-
 import json
 import logging
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The curves of an experiment: for each method, the mean over its seeds and their standard deviation."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 

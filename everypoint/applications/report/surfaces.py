@@ -1,7 +1,5 @@
 """Query a motion model for its pseudo-depth and its canonical space, which the figures of an experiment show."""
 
-from __future__ import annotations
-
 import numpy as np
 import torch
 

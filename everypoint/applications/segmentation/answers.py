@@ -1,7 +1,5 @@
 """The masks that clicks and boxes mean. Prompts are rows (x, y, label), as for :meth:`Sam2.decode`."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 

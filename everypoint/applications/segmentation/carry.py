@@ -1,7 +1,5 @@
 """Carries masks along optical flow: on to the next key frame, and from both key frames to the frames between."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import numpy as np

@@ -1,7 +1,5 @@
 """What a click does to the mask of its frame: it adds or removes one connected part, and keeps the rest."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

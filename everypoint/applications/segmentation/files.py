@@ -1,7 +1,5 @@
 """Writes objects: masks, mattes, the table, and the cut-out as images or as a video with alpha."""
 
-from __future__ import annotations
-
 import functools
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Follows one object through a video: first from its anchors, and then from each correction."""
 
-from __future__ import annotations
-
 import functools
 import itertools
 from collections.abc import Iterable, Iterator

@@ -3,8 +3,6 @@
 As a prompt, each box would need its frame encoded, and its mask would know nothing of the frames before.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import cv2

@@ -3,8 +3,6 @@
 A correction starts from the masks before it, so every run gives what the viewer has shown.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Splits a drawn mask that holds several things. SAM 2 follows one thing, and drops others once they are occluded."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 

@@ -1,7 +1,5 @@
 """The masks of a video's objects, and their label images, mattes, cut-outs and measures."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -6,8 +6,6 @@ blur fusion (Forte and Pitié, 2021).
 ``pymatting`` is about as accurate, but several times slower, and compiles for over a minute at its first import.
 """
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 from scipy import sparse

@@ -1,7 +1,5 @@
 """The size, place and orientation of a mask."""
 
-from __future__ import annotations
-
 import math
 
 import cv2

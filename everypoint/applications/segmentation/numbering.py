@@ -1,7 +1,5 @@
 """The number by which each object appears in label images."""
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """A video's objects as users get them: their masks, what these mean for tracks, and their files."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Keeps occluded points with their object, whose box is interpolated through the frames that show little of it."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.base.track_arrays import before_and_after

@@ -1,7 +1,5 @@
 """What the network is told of each object: its marks and drawn masks, by frame in use."""
 
-from __future__ import annotations
-
 import bisect
 import hashlib
 import itertools

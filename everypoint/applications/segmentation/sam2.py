@@ -4,8 +4,6 @@ Its video session keeps every frame and shows only the best of three masks. So w
 caller holds the few memories that it needs.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Segments the objects of a video, one after another."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path

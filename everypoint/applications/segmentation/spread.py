@@ -1,7 +1,5 @@
 """Carries what a correction has added or removed into other frames, and leaves the rest of their masks alone."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 

@@ -4,8 +4,6 @@ Each mask is first aligned with the edges of its frame. It is then averaged with
 after, which count as far as optical flow or unchanged colours show that a pixel is the same surface.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The cache of masks on disk. Each object has its own file, named by a hash of all that its masks depend on."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 from pathlib import Path

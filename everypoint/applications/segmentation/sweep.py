@@ -1,7 +1,5 @@
 """Follows a mask in one direction of time: SAM 2 segments key frames in a crop around it, and flows fill the rest."""
 
-from __future__ import annotations
-
 import functools
 from collections import deque
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Masks of one object, and crops around them. A mask is logits float32 [H, W] that are positive on the object."""
 
-from __future__ import annotations
-
 import zlib
 from typing import NamedTuple
 

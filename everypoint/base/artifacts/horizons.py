@@ -4,8 +4,6 @@ Their ``meta`` has the ``horizon`` h and the ``clip_frames``. Rows beyond the cl
 are occluded.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -4,8 +4,6 @@ A writer that is killed leaves at most one incomplete record at the end. Its che
 cuts it off.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """The file of long tracks. Each track covers a window of the video, so that memory grows linearly with the frames."""
 
-from __future__ import annotations
-
 import os
 import zlib
 from collections.abc import Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Which files in a folder of objects are ours, and their removal. People may keep their own beside them."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Collection
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Videos whose frame rate varies, as phones and screen recorders make them, in programs that count frames evenly."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Sequence
 

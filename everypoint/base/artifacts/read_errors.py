@@ -1,7 +1,5 @@
 """Tells a file that cannot be read right now from one that is damaged. Network file systems fail now and then."""
 
-from __future__ import annotations
-
 import errno
 import functools
 import logging

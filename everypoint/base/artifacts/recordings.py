@@ -4,8 +4,6 @@ The files store only what the tracker has seen. The functions work on the arrays
 ``meta`` already parsed.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Sequence

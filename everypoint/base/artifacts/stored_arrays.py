@@ -1,7 +1,5 @@
 """Bytes and arrays that stay inside a larger file until they are read, so that its size does not matter."""
 
-from __future__ import annotations
-
 import functools
 import math
 import os

@@ -1,7 +1,5 @@
 """The surfaces that a motion model has learned, in a few frames: what the figures of an experiment show of it."""
 
-from __future__ import annotations
-
 import os
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 The arguments ``meta`` are what a file of tracks records of its video (``VideoMeta.for_tracks``).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 

@@ -4,8 +4,6 @@ A hidden record beside a file tells what everypoint has written there. Everythin
 only on request, and then a copy with the ending ``.before`` stays.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import itertools

@@ -1,7 +1,5 @@
 """The model of a long video: a zip archive with one model file per temporal window, of which readers load few."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

@@ -1,7 +1,5 @@
 """Computes in a second thread what the caller will probably need next."""
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Callable, Hashable
 

@@ -7,8 +7,6 @@ The fork server of ``multiprocessing`` would import Snakemake's main script in e
 time nor its memory.
 """
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import gc

@@ -4,8 +4,6 @@ No other module calls what only some systems have; a test checks that. The calls
 "Job Objects", "CreateFileW", "Naming Files, Paths, and Namespaces" and "Maximum Path Length Limitation".
 """
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import math

@@ -4,8 +4,6 @@ Callers divide their work into items that do not depend on the number of threads
 thread. So no result depends on that number either.
 """
 
-from __future__ import annotations
-
 import contextlib
 import contextvars
 import functools

@@ -4,8 +4,6 @@ Both exchange lines of JSON, each followed by the raw bytes of its arrays. ``mul
 child imports the parent's main script again, which in a job is that of Snakemake.
 """
 
-from __future__ import annotations
-
 import contextlib
 import faulthandler
 import functools

@@ -1,7 +1,5 @@
 """Build networks without weights, to read their shapes or to load weights into them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any
 

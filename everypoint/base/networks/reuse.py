@@ -1,7 +1,5 @@
 """Lets a process that tracks many clips load each network once. Elsewhere a network is freed with its user."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Hashable, Iterator
 from typing import Any

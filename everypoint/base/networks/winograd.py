@@ -6,8 +6,6 @@ fifth digit. Source: Lavin and Gray, Fast Algorithms for Convolutional Neural Ne
 Unlike bfloat16, this needs no special instructions and keeps the features in float32.
 """
 
-from __future__ import annotations
-
 import numpy as np
 import torch
 from torch import Tensor, nn

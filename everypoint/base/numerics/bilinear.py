@@ -1,7 +1,5 @@
 """Bilinear look-ups at index points. Points outside take the values of the edge."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

@@ -3,8 +3,6 @@
 In torch or numpy they would be thousands of small operations, and numba needs no compiler on the user's machine.
 """
 
-from __future__ import annotations
-
 import contextlib
 import gc
 import hashlib

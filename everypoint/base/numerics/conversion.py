@@ -1,7 +1,5 @@
 """Converts what users pass to numpy, without importing torch."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

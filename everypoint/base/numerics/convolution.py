@@ -3,8 +3,6 @@
 Unlike a product of BLAS, each output is summed in one fixed order, so it does not depend on the size of the batch.
 """
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 

@@ -1,7 +1,5 @@
 """The first use of the compiled loops: one notice, and a second process that compiles half of them meanwhile."""
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import functools

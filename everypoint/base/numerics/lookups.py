@@ -1,7 +1,5 @@
 """Compiled bilinear look-ups in flows, features and frames, at index points. Edges are extended; NaN counts as 0."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

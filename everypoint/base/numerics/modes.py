@@ -1,7 +1,5 @@
 """Keeps the caller's modes of torch out of our computations."""
 
-from __future__ import annotations
-
 import contextlib
 import sys
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 Only the caller's thread queues work on the device, since torch keeps its modes and its stream per thread.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 import numpy as np

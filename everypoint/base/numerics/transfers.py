@@ -1,7 +1,5 @@
 """Copies between the host and a GPU. While the host waits for a copy it queues no work, so the GPU runs idle."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

@@ -5,8 +5,6 @@ LLVM turns these vectors into the instructions that the processor has. Indices c
 float32 array, and are not checked.
 """
 
-from __future__ import annotations
-
 import functools
 import math
 import operator

@@ -1,7 +1,5 @@
 """The section ``measure``, which is also the content of ``NAME.measure.yaml`` beside a video."""
 
-from __future__ import annotations
-
 from typing import Annotated, Literal, Self
 
 from pydantic import Field, FiniteFloat, PositiveInt, model_validator

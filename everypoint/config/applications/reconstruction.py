@@ -1,7 +1,5 @@
 """The section ``geometry``: cameras, depth, and points at rest."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from pydantic import Field, FiniteFloat, PositiveInt, field_validator

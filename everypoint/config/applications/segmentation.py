@@ -1,7 +1,5 @@
 """Objects: the network that segments them, and how often it runs."""
 
-from __future__ import annotations
-
 from typing import Annotated, Literal
 
 from pydantic import Field, PositiveInt

@@ -1,7 +1,5 @@
 """A digest of a plug-in's code and data files, without comments, layout and definitions that it never uses."""
 
-from __future__ import annotations
-
 import ast
 import functools
 import hashlib

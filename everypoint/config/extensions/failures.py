@@ -1,7 +1,5 @@
 """Messages that name the plug-in in which an error arose."""
 
-from __future__ import annotations
-
 import contextlib
 import traceback
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Finds the functions that change a motion model or its training. See ``docs/change-omnimotion.md``."""
 
-from __future__ import annotations
-
 import contextlib
 import inspect
 from collections.abc import Callable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """Finds the source files that belong to a plug-in, as opposed to the libraries that it imports."""
 
-from __future__ import annotations
-
 import functools
 import os
 import re

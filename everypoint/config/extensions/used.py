@@ -1,7 +1,5 @@
 """The plug-ins that some options use, and the digests of their code."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import uuid

@@ -1,7 +1,5 @@
 """Tells network addresses from paths, so that no message or file repeats a password."""
 
-from __future__ import annotations
-
 import os
 import re
 

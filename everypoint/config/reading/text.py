@@ -1,7 +1,5 @@
 """Text files as people save them: with Windows' editors, spreadsheets and tools on other systems."""
 
-from __future__ import annotations
-
 import json
 from typing import NamedTuple
 

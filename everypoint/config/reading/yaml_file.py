@@ -4,8 +4,6 @@ YAML 1.1 reads ``0010`` as 8 and ``1:30`` as 90, so the workflow refuses a ``--c
 misread.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Which options of presets are common: those that a preset sets or a guide explains. The others are advanced."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Iterator
 from types import NoneType

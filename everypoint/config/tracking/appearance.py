@@ -1,7 +1,5 @@
 """Options of learning the appearance of labelled points."""
 
-from __future__ import annotations
-
 from pydantic import Field, PositiveInt
 
 from everypoint.config.base import Options

@@ -1,7 +1,5 @@
 """Options of the tracker that answers at once."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from pydantic import Field

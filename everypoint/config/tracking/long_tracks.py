@@ -1,7 +1,5 @@
 """Long tracks, and how a motion model learns from them."""
 
-from __future__ import annotations
-
 from pydantic import Field, PositiveFloat, PositiveInt
 
 from everypoint.config.base import Options

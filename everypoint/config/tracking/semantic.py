@@ -1,7 +1,5 @@
 """Semantic re-detection: DINOv2 finds the points that the flows have lost."""
 
-from __future__ import annotations
-
 from pydantic import Field
 
 from everypoint.config.base import Options, Weights

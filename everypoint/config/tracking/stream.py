@@ -1,7 +1,5 @@
 """The arguments and limits of ``everypoint.Stream``."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from pydantic import Field, PositiveInt, StrictBool

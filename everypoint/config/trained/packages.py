@@ -1,7 +1,5 @@
 """Optional packages that are in no index. Each has a file in ``envs/`` that installs it."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

@@ -1,7 +1,5 @@
 """Options of another package's tracker, as a preset and as a source of tracks."""
 
-from __future__ import annotations
-
 import dataclasses
 import inspect
 import math

@@ -1,7 +1,5 @@
 """Keeps the features of recent frames, so that overlapping temporal windows compute them once."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Sequence
 
 from cachetools import LRUCache

@@ -4,8 +4,6 @@ The components are whitened, by half or in full: what all of the video has in co
 its surfaces apart, and one threshold of the cosine suits every kind of features.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

@@ -3,8 +3,6 @@
 ``vit`` runs the same network through timm, for one size. Importing timm takes as long as five key frames.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

@@ -1,7 +1,5 @@
 """DINOv2's features of every few frames of a video, computed when they are first needed or stored in a model."""
 
-from __future__ import annotations
-
 import functools
 import logging
 from collections.abc import Callable, Hashable, Iterable, Sequence

@@ -4,8 +4,6 @@ Their cells of 8 x 8 pixels tell surfaces apart as well as those of RAFT's encod
 ten convolutions are written out here, because importing timm takes as long as ten frames.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Iterator
 from typing import Any

@@ -4,8 +4,6 @@ Each track is a class. Directions in which a feature changes along a track are d
 are kept. A point then looks like itself after a turn or a change of light, and unlike its occluder.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Iterator
 

@@ -4,8 +4,6 @@ A vision transformer's time grows with its patches, and a leg needs small ones. 
 out, and it does not depend on the points. Rows and columns stay straight, as in FOVEA (Thavamani et al., 2021).
 """
 
-from __future__ import annotations
-
 from itertools import pairwise
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ Flows get OmniMotion's checks, see :mod:`.filter`. The flows and tracks themselv
 another threshold runs no network again.
 """
 
-from __future__ import annotations
-
 import collections
 from collections.abc import Callable
 from typing import Any, NamedTuple

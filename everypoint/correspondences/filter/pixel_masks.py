@@ -3,8 +3,6 @@
 The rules are those of :func:`.filter.classify`, which runs on a GPU. On a CPU, a compiled loop applies them.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Iterator, Sequence
 

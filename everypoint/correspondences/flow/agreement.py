@@ -10,8 +10,6 @@ one track between the frames of such a pair. DIS makes mistakes too, so a step i
 This finds gross faults, such as untrained weights, swapped axes or another scale. It does not measure accuracy.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """DIS from coarse to fine with our compiled loops: the quality ``lean``."""
 
-from __future__ import annotations
-
 import functools
 import math
 from collections.abc import Sequence

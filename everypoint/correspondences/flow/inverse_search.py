@@ -3,8 +3,6 @@
 As in OpenCV, a patch also tries the motions of its neighbours, in one pass from each corner of the image.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

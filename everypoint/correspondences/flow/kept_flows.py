@@ -1,7 +1,5 @@
 """The flows of a video in files, so that they need not be computed again when it is opened the next time."""
 
-from __future__ import annotations
-
 import logging
 from pathlib import Path
 from typing import NamedTuple

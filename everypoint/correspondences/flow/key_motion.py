@@ -4,8 +4,6 @@ The expensive steps of a tracker run on key frames alone. A frame becomes one wh
 choice depends on the frames alone, never on the queries.
 """
 
-from __future__ import annotations
-
 import functools
 import itertools
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Stored flows of some frames in memory, where points of many pairs of frames are read in one call."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The encoding of stored flows (:mod:`everypoint.base.artifacts.flows`) for tensors on any device."""
 
-from __future__ import annotations
-
 import torch
 from torch import Tensor
 

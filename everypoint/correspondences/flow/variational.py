@@ -4,8 +4,6 @@ The linear systems are solved by red-black over-relaxation. Images are flat, wit
 are the even ones. Each colour has its own planes, in which a vector's neighbours are vectors too.
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.base.numerics.compiled import compiled, inlined, subroutine

@@ -1,7 +1,5 @@
 """Backward warps that apply to images of any size, and a filter that lays soft values along an image's edges."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import cv2

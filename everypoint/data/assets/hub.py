@@ -1,7 +1,5 @@
 """Files of the Hugging Face Hub through its own client, which knows the user's mirror, token, proxy and cache."""
 
-from __future__ import annotations
-
 import functools
 import logging
 import os

@@ -1,7 +1,5 @@
 """Download one address over a line that may break. What has arrived is kept, also for the next run."""
 
-from __future__ import annotations
-
 import email.utils
 import hashlib
 import logging

@@ -1,7 +1,5 @@
 """Which columns of a table hold the frame, the identity and the box, under the names that programs give them."""
 
-from __future__ import annotations
-
 import logging
 import re
 from typing import Literal, NamedTuple

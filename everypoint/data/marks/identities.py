@@ -1,7 +1,5 @@
 """Groups a detector's boxes into objects, and finds the frames in which each object begins and ends."""
 
-from __future__ import annotations
-
 import itertools
 import logging
 from collections import Counter, defaultdict

@@ -1,7 +1,5 @@
 """``everypoint import BOXES``: turn another program's boxes or outlines into the marks beside their video."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 from pathlib import Path

@@ -1,7 +1,5 @@
 """One mark of an object, whatever file it is from."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

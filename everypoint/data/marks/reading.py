@@ -1,7 +1,5 @@
 """Read the marks of a video from a file or a folder of any known format."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Write marks into the table beside a video, which its user and other programs may change too."""
 
-from __future__ import annotations
-
 import csv
 import itertools
 from collections import Counter, defaultdict, deque

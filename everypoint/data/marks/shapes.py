@@ -5,8 +5,6 @@ A mark holds one as JSON text. The functions raise one of :data:`MALFORMED` for 
 We need nothing else of pycocotools, so this saves a compiled dependency.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What the readers of marks share: their file and its video, and the detections that they return."""
 
-from __future__ import annotations
-
 import functools
 import logging
 import re

@@ -1,7 +1,5 @@
 """Tables of clicks and boxes with a header: ours, and those that people's scripts write."""
 
-from __future__ import annotations
-
 import json
 import logging
 import math

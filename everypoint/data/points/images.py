@@ -1,7 +1,5 @@
 """Compares labelled images with frames. Other programs seek by time, so their frame numbers can differ from ours."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 from collections.abc import Callable, Mapping

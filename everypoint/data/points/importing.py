@@ -1,7 +1,5 @@
 """``everypoint import LABELS``: turn another program's labels into the table of points beside their video."""
 
-from __future__ import annotations
-
 import contextlib
 from pathlib import Path
 

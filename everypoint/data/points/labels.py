@@ -1,7 +1,5 @@
 """What every reader of points returns, and what readers of other programs' files share."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import logging

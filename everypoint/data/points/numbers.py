@@ -1,7 +1,5 @@
 """Parses numbers with a decimal point or a decimal comma: 30.5 or 30,5."""
 
-from __future__ import annotations
-
 import math
 import re
 import unicodedata

@@ -1,7 +1,5 @@
 """Which of the videos that a file of labels names is the one that it is read for."""
 
-from __future__ import annotations
-
 import logging
 import re
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Finds the table of labels in a project of DeepLabCut, without reading it. Its reader and the keys both ask here."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Turns the tables of Python's libraries into CSV, so that the readers of files read and check them too."""
 
-from __future__ import annotations
-
 import csv
 import io
 from collections.abc import Iterable, Mapping

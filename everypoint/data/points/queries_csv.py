@@ -4,8 +4,6 @@ A table with the columns t, x, y, id, visible and until. Rows with the same id b
 row is the query, the others are corrections. The file counts the frames of the source, and memory the frames in use.
 """
 
-from __future__ import annotations
-
 import logging
 import sys
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The rows of a table of points, each checked for itself, for its video and against the others."""
 
-from __future__ import annotations
-
 import logging
 import math
 import re

@@ -1,7 +1,5 @@
 """Read the points of a video from a file of any known format."""
 
-from __future__ import annotations
-
 import itertools
 import logging
 import re

@@ -1,7 +1,5 @@
 """The columns group, line_to and colour of a table of points. They never change which points are tracked, or how."""
 
-from __future__ import annotations
-
 import logging
 import re
 from collections.abc import Collection, Mapping

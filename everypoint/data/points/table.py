@@ -5,8 +5,6 @@ We use Python's ``csv`` and search for the header ourselves. pandas pads short r
 on short tables.
 """
 
-from __future__ import annotations
-
 import csv
 import dataclasses
 import io

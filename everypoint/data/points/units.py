@@ -1,7 +1,5 @@
 """Units in tables of points, and how large a pixel is in them."""
 
-from __future__ import annotations
-
 import math
 import re
 import unicodedata

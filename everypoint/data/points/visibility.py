@@ -1,7 +1,5 @@
 """The states of a label, and the columns of a table that mark a row with one. docs/conventions.md lists them."""
 
-from __future__ import annotations
-
 import logging
 import re
 from enum import IntEnum

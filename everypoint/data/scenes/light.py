@@ -1,7 +1,5 @@
 """A shadow and a highlight that pass over rendered frames. They move with no surface, and occlude nothing."""
 
-from __future__ import annotations
-
 import numpy as np
 
 SHADOW = 0.4, 0.43, 0.5  # share of the red, green and blue that is left in it

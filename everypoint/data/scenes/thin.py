@@ -1,7 +1,5 @@
 """Scenes with thin and small things, designed for 16 frames at 854x480. Sizes and speeds are given for these."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 

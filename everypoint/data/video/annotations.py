@@ -1,7 +1,5 @@
 """Read a ``NAME.annotations.npz``, and compare its number of frames with that of the video."""
 
-from __future__ import annotations
-
 import logging
 from pathlib import Path
 

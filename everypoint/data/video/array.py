@@ -1,7 +1,5 @@
 """Frames that are read on demand, with the indexing of an array uint8 [T, H, W, 3]."""
 
-from __future__ import annotations
-
 import math
 from abc import ABC, abstractmethod
 from collections.abc import Generator, Iterator, Sequence

@@ -6,8 +6,6 @@ Microscopy stacks have them in ImageJ's description or in OME-XML. The resolutio
 that of a print; only ImageJ measures by it.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import math

@@ -1,7 +1,5 @@
 """A cache of decoded frames around the one on screen, which a background thread fills."""
 
-from __future__ import annotations
-
 import atexit
 import threading
 import time

@@ -3,8 +3,6 @@
 A frame of a folder has the name and the number of its image. Any other frame has its place in the source, from 0.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import re

@@ -1,7 +1,5 @@
 """Read the frames of a video again from its source, so that a long one needs neither memory nor ``frames.npy``."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import threading

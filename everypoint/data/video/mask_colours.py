@@ -1,7 +1,5 @@
 """Find the plain colours in a picture of a mask, also behind soft edges and lossy compression."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 

@@ -4,8 +4,6 @@ Label images keep their stored numbers, whatever their look-up table shows. Pict
 which soft edges or lossy compression may have blurred.
 """
 
-from __future__ import annotations
-
 import contextlib
 import io
 import logging

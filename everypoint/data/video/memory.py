@@ -1,7 +1,5 @@
 """Frames in memory, as long as they fit."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.base.artifacts.memory import free_memory

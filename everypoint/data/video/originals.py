@@ -3,8 +3,6 @@
 They are not stored, because a 4K frame takes 25 MB.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Generator, Sequence
 

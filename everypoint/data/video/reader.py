@@ -1,7 +1,5 @@
 """Read the frames of a video where they are asked for, so that long videos open as quickly as short ones."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 from dataclasses import replace

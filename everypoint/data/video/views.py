@@ -1,7 +1,5 @@
 """Some frames of a video, or enlarged ones, that are computed only when they are read."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any
 

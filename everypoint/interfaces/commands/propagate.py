@@ -1,7 +1,5 @@
 """``everypoint propagate``: carry a mask or paint through a video."""
 
-from __future__ import annotations
-
 import argparse
 import os
 from pathlib import Path

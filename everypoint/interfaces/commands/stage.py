@@ -1,7 +1,5 @@
 """``everypoint stage``: the command of every rule. ``snakemake -n -p`` prints these commands."""
 
-from __future__ import annotations
-
 import argparse
 import importlib
 import json

@@ -1,7 +1,5 @@
 """Trackers for the tracking controls of napari-deeplabcut. Its rows are (t, y, x), with pixel centres at integers."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from concurrent.futures import CancelledError

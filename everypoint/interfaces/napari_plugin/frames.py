@@ -1,7 +1,5 @@
 """The data of an image layer as frames to track."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """The widget Track points. napari's rows are (t, y, x), with pixel centres at integers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

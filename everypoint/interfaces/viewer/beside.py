@@ -1,7 +1,5 @@
 """The points of a video in files: those saved beside it, and labels that a person opens in the page."""
 
-from __future__ import annotations
-
 import tempfile
 from pathlib import Path, PureWindowsPath
 from typing import Any

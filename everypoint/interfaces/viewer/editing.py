@@ -1,7 +1,5 @@
 """The HTTP handlers for the document, its objects, its paint and its tasks."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Mapping
 from typing import Any, BinaryIO, Literal, NamedTuple

@@ -1,7 +1,5 @@
 """The frames of a video that is open in the viewer: those of its results, or read where people look."""
 
-from __future__ import annotations
-
 import contextlib
 from pathlib import Path
 

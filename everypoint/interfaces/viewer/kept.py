@@ -4,8 +4,6 @@ Layout: ``<cache>/view/<video and options>/``. A changed video has another folde
 those that were used longest ago are deleted.
 """
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import json

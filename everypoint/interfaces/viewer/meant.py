@@ -1,7 +1,5 @@
 """Finds the results that people mean when they name their project, or a file such as the report."""
 
-from __future__ import annotations
-
 import logging
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The motion models in a video's results. They answer clicks and Dense, and show their pseudo-depth."""
 
-from __future__ import annotations
-
 import functools
 import threading
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """The Python code that gives the same tracks as the page."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

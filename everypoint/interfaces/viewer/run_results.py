@@ -1,7 +1,5 @@
 """What a run has made of a video: the tracks and scores of its presets, and the ground truth."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import logging

@@ -1,7 +1,5 @@
 """Completes the description of an open video in the background: its cuts, its black bars and the options in force."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from concurrent.futures import CancelledError, Future

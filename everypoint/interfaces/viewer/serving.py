@@ -1,7 +1,5 @@
 """What ``everypoint view`` and ``everypoint live`` share: some arguments, the port, and the start of the browser."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Callable
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Checks that a video's source is still the one that is shown, and tells people what they lack without it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from everypoint.base.artifacts.video import VideoMeta, load_meta, stored_with_meta

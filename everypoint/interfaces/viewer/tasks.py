@@ -1,7 +1,5 @@
 """All long work for a video is a task: the page shows its title and its progress, and can stop it."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import logging

@@ -1,7 +1,5 @@
 """Opens the document of a video, with its files."""
 
-from __future__ import annotations
-
 import collections
 import contextlib
 import functools

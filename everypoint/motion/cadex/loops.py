@@ -6,8 +6,6 @@ few points at a time pass through the whole network, so its layers stay in the p
 the points, and then the couplings, whose tables are too large for one gradient per part of the batch.
 """
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 import numpy as np

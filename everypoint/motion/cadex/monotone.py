@@ -12,8 +12,6 @@ a and b and inverts the slopes l and r.
 Source: Song et al., Track Everything Everywhere Fast and Robustly, ECCV 2024 (CaDeX++).
 """
 
-from __future__ import annotations
-
 from torch import Tensor
 
 PARAMETERS = 10  # a, b, l and r

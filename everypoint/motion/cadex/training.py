@@ -1,7 +1,5 @@
 """Training of CaDeX++ (kind cadex) on flow matches and long-range matches, with depth maps held near their prior."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

@@ -4,8 +4,6 @@ Each window is tracked like a video of its own, from the place where a point ent
 A track fades from one window into the next over the rest of their overlap. At a cut all points are lost.
 """
 
-from __future__ import annotations
-
 import functools
 import logging
 from collections.abc import Callable

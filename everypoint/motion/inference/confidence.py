@@ -4,8 +4,6 @@ Each is a regression on the same predictors, which come from a round trip throug
 and the long tracks nearby. ``training/model_calibration.py`` fits their weights.
 """
 
-from __future__ import annotations
-
 import numpy as np
 import torch
 

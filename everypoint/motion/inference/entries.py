@@ -5,8 +5,6 @@ template is never replaced, and ``live`` searches it by matching whole frames. T
 window's own model follows the point both ways.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Successive frames of a fitted model as a model of their own, in which tracks cost as little as in a short video."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -6,8 +6,6 @@ looks like the query. ``training/model_calibration.py`` fits it. That mean is th
 selection, which decides.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

@@ -5,8 +5,6 @@ the one whose track shows it best. Where the long tracks around the point see it
 unless the track is exact. Occluded points stay where the model has them, and templates place the visible ones.
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.base.artifacts.long_tracks import LongTracks

@@ -3,8 +3,6 @@
 A model that leaves a subject on the background is consistent there, so its round trips reveal nothing.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """One state of a motion model as a differentiable map, in raster pixels of the original frames."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

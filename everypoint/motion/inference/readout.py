@@ -1,7 +1,5 @@
 """Inference: the tracks, depths and pseudo-depth pictures of a motion model."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Gives the tracks of a model to the selection of ``quick``, with the candidates that compete with them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

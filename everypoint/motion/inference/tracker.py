@@ -1,7 +1,5 @@
 """The tracker ``model``: queries a motion model. :meth:`OneModel.__call__` lists the steps."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

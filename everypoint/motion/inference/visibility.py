@@ -4,8 +4,6 @@ The model's own regressions see features of 8 x 8 pixels, but no pixels, so they
 The selection sees the pixels and other candidates, and takes the regressions' answer as a cue.
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.base.track_arrays import TracksWithError, batches, concatenate_tracks

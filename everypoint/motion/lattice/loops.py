@@ -3,8 +3,6 @@
 :meth:`everypoint.motion.lattice.model.LatticeBijection.couple` is the plain form.
 """
 
-from __future__ import annotations
-
 import math
 from typing import Any
 

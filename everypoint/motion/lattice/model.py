@@ -1,7 +1,5 @@
 """The motion model of kind lattice: depth maps, and affine couplings read from lattices instead of networks."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

@@ -3,8 +3,6 @@
 OmniMotion's coordinates are float64, because in float32 its bijection loses its inverse at large weights.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

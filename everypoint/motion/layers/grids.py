@@ -1,7 +1,5 @@
 """Optimisable depth maps of all frames, and the bilinear look-up that they share with lattices."""
 
-from __future__ import annotations
-
 import numpy as np
 import torch
 import torch.nn.functional as F

@@ -3,8 +3,6 @@
 A batch has fixed parts. Each part adds up its own gradient of the weights, and the caller adds those in order.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable
 from typing import Any

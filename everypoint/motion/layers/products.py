@@ -1,7 +1,5 @@
 """The product of small matrices in compiled loops. It adds to its result, and BLAS would start threads of its own."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.base.numerics.compiled import subroutine

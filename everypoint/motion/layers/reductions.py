@@ -3,8 +3,6 @@
 A trimmed mean drops the largest residual: only those count that are strictly below the largest one plus ``slack``.
 """
 
-from __future__ import annotations
-
 import torch
 from torch import Tensor
 

@@ -1,7 +1,5 @@
 """Encodings and networks that plug-ins provide."""
 
-from __future__ import annotations
-
 import contextlib
 import random
 import zlib

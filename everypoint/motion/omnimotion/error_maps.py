@@ -5,8 +5,6 @@ The published code compares dense flows. We store a sample of each flow, so our 
 Source: Wang et al., Tracking Everything Everywhere All at Once, ICCV 2023.
 """
 
-from __future__ import annotations
-
 import torch
 import torch.nn.functional as F
 from torch import Tensor

@@ -5,8 +5,6 @@ through a whole network, so its layers stay in the processor's cache. The backwa
 faster than storing them.
 """
 
-from __future__ import annotations
-
 import math
 from typing import Any, NamedTuple
 

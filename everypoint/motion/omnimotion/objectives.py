@@ -3,8 +3,6 @@
 The formulas are in :mod:`losses`. A key is the term's name in the log, and usually that of its weight's option.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container
 from typing import Any
 

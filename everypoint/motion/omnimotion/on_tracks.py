@@ -7,8 +7,6 @@ from rays, with OmniMotion's losses. Rays have samples only near the surface, so
 The bijection also learns slightly off the surface, because a field locates a surface only to within one sample.
 """
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 import torch

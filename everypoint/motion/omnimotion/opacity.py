@@ -4,8 +4,6 @@ A small GaborNet needs far more steps than that preset has to learn thin opaque 
 rays per cell.
 """
 
-from __future__ import annotations
-
 import torch
 import torch.nn.functional as F
 from torch import Tensor, nn

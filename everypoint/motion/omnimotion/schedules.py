@@ -1,7 +1,5 @@
 """OmniMotion's schedules of loss weights, as functions of the step alone. ``scale`` stretches them."""
 
-from __future__ import annotations
-
 from everypoint.config.models import FieldLosses, PixelLosses
 from everypoint.motion.training.schedules import (
     scale_of,

@@ -4,8 +4,6 @@ It is used only with ``sampler.mining``. Finished models record ``hard_share: 0.
 would change the preset under the same key.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import torch

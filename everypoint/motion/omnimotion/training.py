@@ -1,7 +1,5 @@
 """OmniMotion's training on matches, as published. The variant with depth maps shares its base class."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Estimates the camera's motion from matches, by robust fits of OpenCV."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 

@@ -1,7 +1,5 @@
 """Trains the parameters of those plug-in losses that are modules of torch."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

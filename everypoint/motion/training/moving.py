@@ -1,7 +1,5 @@
 """Tells held-out matches that move against the camera from still ones. A median of all would hide a small subject."""
 
-from __future__ import annotations
-
 import numpy as np
 from torch import Tensor
 

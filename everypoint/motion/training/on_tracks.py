@@ -4,8 +4,6 @@ The camera's motion is fitted before training, because learning it takes too lon
 it: otherwise its lattices lose the subject in long pans.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Calls the plug-ins of a training: additional losses, and a rule that weights matches for the sampler."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import logging

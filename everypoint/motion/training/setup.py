@@ -1,7 +1,5 @@
 """What a method needs, besides matches or long tracks, to build its trainer."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 import numpy as np

@@ -3,8 +3,6 @@
 They only observe. Nothing that they compute reaches the optimiser, the sampler or the choice of the saved state.
 """
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

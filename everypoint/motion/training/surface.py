@@ -1,7 +1,5 @@
 """The depth of every pixel while a model learns from long tracks. A step touches only the cells that it reads."""
 
-from __future__ import annotations
-
 import torch
 import torch.nn.functional as F
 from torch import Tensor

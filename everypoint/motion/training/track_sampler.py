@@ -1,7 +1,5 @@
 """Draws matches from long tracks on the device, without host synchronisation. Draws depend only on (seed, step)."""
 
-from __future__ import annotations
-
 import functools
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The video as losses and sampling rules see it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Checks the arguments of the Python interface: points, grids, masks, labels, marks and devices."""
 
-from __future__ import annotations
-
 import logging
 import os
 import re

@@ -1,7 +1,5 @@
 """Dense inference: the tracks and depth of every pixel of a frame, from a model without refinement."""
 
-from __future__ import annotations
-
 import numpy as np
 import torch
 

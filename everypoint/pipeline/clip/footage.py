@@ -1,7 +1,5 @@
 """An opened video: its frames, their description, where they come from, and the options in force."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Validates the frames that Python passes: an array, a tensor, or any iterable of images."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable
 from typing import Any

@@ -1,7 +1,5 @@
 """The geometry of an opened video: computed with the options in force, or that of its run."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 import numpy as np

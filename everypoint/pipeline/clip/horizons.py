@@ -4,8 +4,6 @@ The queries of a block of frames share its flows and features. They also share t
 block's first grid, a node of a later grid is the same point of the scene, and continues that track.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, cast

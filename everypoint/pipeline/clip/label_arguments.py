@@ -1,7 +1,5 @@
 """Reads the argument ``points`` if it is a file of labels, or a table with named columns."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any

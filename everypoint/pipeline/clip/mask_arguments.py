@@ -1,7 +1,5 @@
 """Reads the argument ``mask`` in all its forms. Each image passes :func:`foreground`, as a file does."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping
 from pathlib import Path

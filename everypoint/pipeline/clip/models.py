@@ -1,7 +1,5 @@
 """A model's file: which frames it belongs to, and the options by which it tracks."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 from collections.abc import Mapping

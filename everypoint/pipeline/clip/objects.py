@@ -1,7 +1,5 @@
 """The objects of a video: their marks, their masks by SAM 2, and whether they belong to it."""
 
-from __future__ import annotations
-
 import operator
 import os
 from collections.abc import Callable, Mapping, Sequence

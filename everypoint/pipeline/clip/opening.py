@@ -3,8 +3,6 @@
 The planner imports this module, so the decoders are loaded when they are needed.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 import os

@@ -1,7 +1,5 @@
 """A clip's answer part by part, for a caller that shows tracks while they are computed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import numpy as np

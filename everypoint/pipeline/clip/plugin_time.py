@@ -1,7 +1,5 @@
 """The time that a plug-in needs for a video's queries, by the calls that it will get."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Where queries lie: on a grid or at random, inside a mask or on objects, and where a grid refills or repeats."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple

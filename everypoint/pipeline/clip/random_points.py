@@ -1,7 +1,5 @@
 """Random points in random frames, of which a chosen share lies on what moves."""
 
-from __future__ import annotations
-
 import functools
 import logging
 import zlib

@@ -1,7 +1,5 @@
 """Finds a video's folder in the results of a run, and the source that it was made from."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Mapping

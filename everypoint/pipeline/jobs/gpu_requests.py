@@ -4,8 +4,6 @@
 (``shard``, ``mps``). ``slurm_extra`` may have ``--gpus-per-node`` and its relatives.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Mapping

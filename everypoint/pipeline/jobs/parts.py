@@ -1,7 +1,5 @@
 """Parts: the shares of one work that several jobs do, named ``1of4`` ... ``4of4``."""
 
-from __future__ import annotations
-
 
 def part_of(name: str) -> tuple[int, int]:
     """``"2of4"`` as (index from 0, number of parts)."""

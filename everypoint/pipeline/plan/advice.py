@@ -1,7 +1,5 @@
 """What people should know about their presets before a run starts."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Iterator
 

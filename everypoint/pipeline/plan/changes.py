@@ -1,7 +1,5 @@
 """Tells why jobs run, from the difference between the key of a result and the one that is wanted."""
 
-from __future__ import annotations
-
 import collections
 import json
 import logging

@@ -1,7 +1,5 @@
 """The options that cannot be used together. The table in docs/scale.md lists them, and what has no effect."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping
 

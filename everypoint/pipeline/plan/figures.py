@@ -1,7 +1,5 @@
 """The figures that the experiment of a run draws. They are known before any job, so the rule report declares them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from everypoint.applications.report.figures.catalogue import FigureName, chart_names, picture_names

@@ -1,7 +1,5 @@
 """What the driver does for the results besides its jobs, and the command of the report."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import os

@@ -1,7 +1,5 @@
 """Refuses the flags of Snakemake that cannot do here what it documents. docs/snakemake.md lists them."""
 
-from __future__ import annotations
-
 from argparse import Namespace
 from typing import Any
 

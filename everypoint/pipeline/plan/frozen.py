@@ -4,8 +4,6 @@ A job on a cluster reads the Snakefile again, hours later. By then its owner may
 of clips, and the job would derive other keys than its driver. So jobs read this file instead.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Collection

@@ -1,7 +1,5 @@
 """Fits a model or runs any other stage in this process, without Snakemake."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import os

@@ -1,7 +1,5 @@
 """Where the result of each step lies, and whether it is there already."""
 
-from __future__ import annotations
-
 import functools
 import glob
 import os

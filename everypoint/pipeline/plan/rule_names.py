@@ -1,7 +1,5 @@
 """Our names of rules. A workflow that imports ours as a module may rename them, and may use them for its own rules."""
 
-from __future__ import annotations
-
 import functools
 import inspect
 import re

@@ -4,8 +4,6 @@ The path of a result has its key, so Snakemake runs the jobs whose outputs are m
 paths, and damaged ones, need more: their jobs get an input that is newer than they are.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import json

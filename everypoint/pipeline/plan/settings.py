@@ -1,7 +1,5 @@
 """Reads the configuration from Snakemake, whether our Snakefile is the main one or a module of another workflow."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

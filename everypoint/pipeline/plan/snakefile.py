@@ -1,7 +1,5 @@
 """The calls of the Snakefile."""
 
-from __future__ import annotations
-
 import contextlib
 from pathlib import Path
 from typing import Any

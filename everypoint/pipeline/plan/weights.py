@@ -3,8 +3,6 @@
 So a run never fails hours later for a missing file, and the nodes of a cluster need no network.
 """
 
-from __future__ import annotations
-
 import importlib.util
 import logging
 import sys

@@ -1,7 +1,5 @@
 """The job of one shard: tracks its new and changed clips, and publishes all of them."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import itertools

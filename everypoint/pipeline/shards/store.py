@@ -5,8 +5,6 @@ these steps leaves the journal, from which the next one repeats them. Before fin
 they are copied into a second journal, which lies in the store until ``everypoint clean``.
 """
 
-from __future__ import annotations
-
 import collections
 import io
 import itertools

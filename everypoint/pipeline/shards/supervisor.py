@@ -1,7 +1,5 @@
 """Runs the worker process of a job, and starts a new one when a clip has crashed it."""
 
-from __future__ import annotations
-
 import contextlib
 from pathlib import Path
 

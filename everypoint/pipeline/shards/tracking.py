@@ -1,7 +1,5 @@
 """Tracks one clip of a shard, with the same result as its jobs in a run without shards."""
 
-from __future__ import annotations
-
 import logging
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Decodes and tracks the clips of a job in a child process; see :mod:`everypoint.pipeline.shards.supervisor`."""
 
-from __future__ import annotations
-
 import everypoint.pipeline.jobs.startup  # noqa: F401
 
 # isort: split

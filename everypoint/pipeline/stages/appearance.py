@@ -1,7 +1,5 @@
 """Stage appearance: fits a network to the labels of a video, and finds their points in every frame with it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from everypoint.config.cost import TORCH_MB, Cost

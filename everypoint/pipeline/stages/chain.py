@@ -1,7 +1,5 @@
 """The chain: which stage reads what, with which options. Rules, shards, Python and the viewer all take it from here."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Stage filter: which flows and tracks pass the checks of cycle consistency and appearance, before long tracks."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 from pathlib import Path

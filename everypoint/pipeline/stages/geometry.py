@@ -1,7 +1,5 @@
 """Stage geometry: the cameras, the points at rest and the depth of one video."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any

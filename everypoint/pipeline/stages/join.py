@@ -1,7 +1,5 @@
 """Stage join: the models of all temporal windows of a long video, as one model."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 from collections.abc import Sequence

@@ -3,8 +3,6 @@
 It computes ResNet's features itself, because it needs three stages of the network and the stage features stores one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING

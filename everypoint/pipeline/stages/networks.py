@@ -4,8 +4,6 @@ The job exists only where it gets a GPU. It is no part of the long tracks' key, 
 laptop and a cluster without new fits.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Stage objects: the masks of the objects that are marked beside a video, and what is made of them."""
 
-from __future__ import annotations
-
 import logging
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Stage pseudo_depth: pictures of a model's depth, which the report shows beside the tracks."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

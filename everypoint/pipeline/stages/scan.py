@@ -1,7 +1,5 @@
 """Stage scan: the times, cuts and size of a long video, whose frames stay in its file."""
 
-from __future__ import annotations
-
 import dataclasses
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Stage source_tracks: the tracks of CoTracker, another tracker or a file, before the stage filter checks them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

@@ -3,8 +3,6 @@
 The stage join then joins the windows. Their frames, flows and features are deleted as soon as a model is finished.
 """
 
-from __future__ import annotations
-
 import contextlib
 import dataclasses
 import functools

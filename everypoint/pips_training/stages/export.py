@@ -1,7 +1,5 @@
 """Stages of the export of training clips: the index, the clips of one shard, and a summary."""
 
-from __future__ import annotations
-
 import logging
 from collections import Counter
 from collections.abc import Mapping, Sequence

@@ -3,8 +3,6 @@
 ``pairing`` finds the map of each frame, ``formats`` reads it, and ``scaling`` turns its numbers into depth.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import re

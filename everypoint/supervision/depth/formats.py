@@ -1,7 +1,5 @@
 """Read the numbers in a depth file as they are stored: one map [h, w], or a stack [T, h, w] for a whole video."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import re

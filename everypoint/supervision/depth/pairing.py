@@ -1,7 +1,5 @@
 """Which files of a folder are the depth, and which of them belongs to each frame in use."""
 
-from __future__ import annotations
-
 import collections
 import contextlib
 import logging

@@ -1,7 +1,5 @@
 """Turn the numbers of a user's depth files into depth, with one scale for the whole video."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """The steps from a video to its long tracks, in their order."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 Each point is searched before and after its query. *Relative* cosines are in units of :func:`median_track_similarity`.
 """
 
-from __future__ import annotations
-
 import numpy as np
 from scipy.ndimage import uniform_filter1d
 from scipy.special import expit

@@ -1,7 +1,5 @@
 """The camera's motion, and that of each depth against it, from long tracks."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 

@@ -1,7 +1,5 @@
 """Long tracks from flows: chained over several intervals, then corrected by their neighbours and the selection."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 

@@ -6,8 +6,6 @@ geometric median is the result. One chain of flows drifts or stays on an occlude
 At an edge, :mod:`.surfaces` prefers the neighbours on the point's own side.
 """
 
-from __future__ import annotations
-
 import math
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Extends long tracks of key frames to all frames, by the flows from both sides."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 

@@ -6,8 +6,6 @@ slow stands in front of something fast. Tracks are therefore grouped by their mo
 faster ones goes to the very front, where its depth is no other surface's.
 """
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 from scipy.spatial import cKDTree

@@ -1,7 +1,5 @@
 """The flows from which long tracks are chained, one temporal window after another."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Long tracks from trained trackers and from files."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.base.artifacts.long_tracks import LongTracks, joined

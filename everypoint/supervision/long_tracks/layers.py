@@ -4,8 +4,6 @@ An outline moves with the nearer of its two sides. So where a mask that is moved
 else, that is in front of it.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import cv2

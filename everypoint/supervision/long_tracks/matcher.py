@@ -1,7 +1,5 @@
 """Matches of single points by correlation in appearance features, which need no flow network."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.base.track_arrays import batches

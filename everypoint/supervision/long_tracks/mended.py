@@ -1,7 +1,5 @@
 """Long tracks that go on where DINOv2 finds them, so that a model learns the legs and tails that the flows lose."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The features that guide long tracks. A job on a GPU can store them, so that no GPU waits for the chaining."""
 
-from __future__ import annotations
-
 import functools
 from pathlib import Path
 

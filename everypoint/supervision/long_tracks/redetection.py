@@ -1,7 +1,5 @@
 """The loop of a global search: find the gaps of tracks, propose places, track from these, verify, and splice."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Protocol
 

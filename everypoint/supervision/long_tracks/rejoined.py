@@ -3,8 +3,6 @@
 A track is searched before and after its visible frames. From its best mutual match on, it follows the tracks there.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Sequence
 from dataclasses import replace

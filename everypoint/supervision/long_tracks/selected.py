@@ -3,8 +3,6 @@
 The selection costs five times as much as chaining, so it sees only the tracks that seem to have left a resting point.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 import numpy as np

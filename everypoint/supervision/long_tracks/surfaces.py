@@ -5,8 +5,6 @@ The few pixels that share the point's brightness do not. They are compared in ne
 motion.
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.base.artifacts.long_tracks import LongTracks

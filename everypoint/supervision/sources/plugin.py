@@ -1,7 +1,5 @@
 """Another package's tracker as a source of matches and long tracks. It tracks grids of points."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterator
 from typing import Any

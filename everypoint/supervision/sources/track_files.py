@@ -5,8 +5,6 @@ video. The score of a match is the lower visibility of its two ends (for everypo
 booleans. Matches have no flags, because they were not checked for cycle consistency and both ends are visible.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterator
 from dataclasses import replace

@@ -4,8 +4,6 @@ The file covers either the frames in use or all frames of the source. The length
 the flow of the video decides whenever the shape of the tracks does not.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterator
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Warn about a tracker or a file whose tracks do not follow the video, before a model learns from them."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping
 

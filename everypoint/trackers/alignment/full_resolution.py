@@ -7,8 +7,6 @@ no patch confirms stays where it is.
 The frames are decoded once, one at a time. Of those before a query, small windows wait until its frame comes.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import logging

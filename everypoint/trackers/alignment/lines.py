@@ -1,7 +1,5 @@
 """Points moved along the edge or cable that they lie on, straight or bent, without leaving it."""
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 

@@ -1,7 +1,5 @@
 """The alignment and the search of :mod:`.alignment.patches` as compiled loops, one point after another."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.base.numerics.compiled import compiled, inlined

@@ -7,8 +7,6 @@ The alignment is inverse compositional (Baker and Matthews, 2004). A *warp* [2, 
 to an index position in a frame; its last column is the point. Points never change each other's results.
 """
 
-from __future__ import annotations
-
 import functools
 import math
 from typing import NamedTuple

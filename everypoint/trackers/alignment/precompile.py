@@ -1,7 +1,5 @@
 """Compiles the loops of template alignment into their cache; see :mod:`everypoint.base.numerics.first_use`."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.trackers.alignment import patch_loops, patches

@@ -8,8 +8,6 @@ its pixels move with it, and is renewed as its appearance changes.
 A patch alone is a worse tracker than the flows. It replaces them only where it shows the query much better.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

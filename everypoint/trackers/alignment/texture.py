@@ -1,7 +1,5 @@
 """How well the pixels around a point can place it: their texture, measured against the camera's noise."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import cv2

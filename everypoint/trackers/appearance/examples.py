@@ -1,7 +1,5 @@
 """The frames and positions from which the appearance of points is learned, and random crops of them."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import cv2

@@ -1,7 +1,5 @@
 """Learns from the labels of one video, unless its peaks for the same labels and options are at hand."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """A network on ResNet-18 with one heat map per point, and its fit to one video."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Searches every frame of a video with a fitted network."""
 
-from __future__ import annotations
-
 import numpy as np
 import torch
 import torch.nn.functional as F

@@ -1,7 +1,5 @@
 """One step along a flow, with its forward-backward error."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 import numpy as np

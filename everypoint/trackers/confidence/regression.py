@@ -4,8 +4,6 @@ The confidence is the probability that a point is visible and in its place: a lo
 regression.
 """
 
-from __future__ import annotations
-
 import functools
 import json
 from pathlib import Path

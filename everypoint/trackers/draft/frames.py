@@ -1,7 +1,5 @@
 """Frames at several sizes, made when they are needed and kept within a limit."""
 
-from __future__ import annotations
-
 import threading
 from collections import OrderedDict
 from collections.abc import Sequence

@@ -5,8 +5,6 @@ frame before carries the point and turns it. From there the query's is tried aga
 frame at half the size, which places points with little texture of their own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Small patches, compared with every place of a neighbourhood."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 

@@ -1,7 +1,5 @@
 """How ``draft`` follows points: outward from their queries, frame by frame."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple

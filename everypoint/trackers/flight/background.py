@@ -1,7 +1,5 @@
 """Background subtraction under a moving camera, computed only in the parts of a frame that are asked for."""
 
-from __future__ import annotations
-
 import functools
 import itertools
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Finds small moving things under queries in the working frames, and follows them in the original ones."""
 
-from __future__ import annotations
-
 import functools
 import math
 

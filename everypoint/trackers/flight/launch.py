@@ -3,8 +3,6 @@
 Once such a thing has left, its place differs from the query's frame in one isolated blob.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ Each hypothesis has a velocity, which keeps crossing things apart. In a new fram
 or stays if its pixels have not changed: the thing rests, or the frame repeats. Costs are negative log-likelihoods.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The positions that a point may have in a new frame."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The network that rates the candidates of a point, and the position that follows from its ratings."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 

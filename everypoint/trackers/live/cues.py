@@ -1,7 +1,5 @@
 """What the network knows of each candidate. Most cues are logarithms, so that all have a similar range."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

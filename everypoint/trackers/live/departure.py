@@ -3,8 +3,6 @@
 The network misses that, because descriptors and templates are mostly of the thing's surroundings, and these still fit.
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.trackers.alignment.patches import grid

@@ -1,7 +1,5 @@
 """Dense descriptors from a network of six convolutions, and the search for a descriptor in a frame."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Mapping
 

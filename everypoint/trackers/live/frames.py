@@ -1,7 +1,5 @@
 """The two sizes at which the live tracker sees a frame."""
 
-from __future__ import annotations
-
 import math
 
 import cv2

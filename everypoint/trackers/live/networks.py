@@ -1,7 +1,5 @@
 """Loads the networks of the live tracker."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 

@@ -1,7 +1,5 @@
 """What the live tracker remembers of each point. Positions are index points of the working frame."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 import numpy as np

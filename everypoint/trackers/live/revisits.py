@@ -5,8 +5,6 @@ there, so the place is a candidate in the next frame, which the network rates li
 A point that has returned to the picture may lie on a twin. It counts as doubtful until the matches confirm it.
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.geometry import length

@@ -1,7 +1,5 @@
 """What all points share of a frame: its flows and descriptors. None of it depends on any point."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple, Protocol
 

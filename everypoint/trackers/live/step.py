@@ -1,7 +1,5 @@
 """One step of some points: propose candidates, choose among them, and learn from the result."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import numpy as np

@@ -4,8 +4,6 @@ Each point has its own, which the shared flow carries, so no track depends on wh
 complex numbers here, because a turn with a zoom is then one factor.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Templates in the detail of a frame: cutting them, aligning them from several starts, and comparing them."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The live tracker, for frames that arrive one at a time and for whole videos."""
 
-from __future__ import annotations
-
 import functools
 from collections import deque
 from typing import TYPE_CHECKING

@@ -4,8 +4,6 @@ A position between two key frames is measured from each of them: the flow predic
 key frame refines it. So a vibration or a bounce survives, and a template that does not fit reveals an occlusion.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Container
 from typing import Any, NamedTuple

@@ -8,8 +8,6 @@ frames.
 The region depends on the frames alone, and each point's way on its own query. So no track depends on the other points.
 """
 
-from __future__ import annotations
-
 import functools
 import gc
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 If that lasts to the end of the step's decisions, the point needs no flows and no features.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The state of some points between two steps of a sweep. Each source keeps its part under a name of its own."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

@@ -4,8 +4,6 @@ Just before a point is lost its track is often on the occluder already, and so a
 a wide region votes. A few that have come through, and still look like themselves, tell where the thing has gone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The state with which points begin a step: their queries, and what the sources have saved in earlier steps."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple, cast

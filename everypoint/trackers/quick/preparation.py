@@ -1,7 +1,5 @@
 """Computes what ``chain`` and ``quick`` read, and opens their tracker: cheap flows, features, key frames."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import weakref

@@ -4,8 +4,6 @@ Flows and features exist only for the key frames, which skip frames while little
 others read every frame, and their candidates are called rivals.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from types import ModuleType
 from typing import NamedTuple

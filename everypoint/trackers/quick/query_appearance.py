@@ -1,7 +1,5 @@
 """What is cut from the frames of the queries. It is never replaced, however long the video is."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

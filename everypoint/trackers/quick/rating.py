@@ -5,8 +5,6 @@ blends their ratings by how much it resembles each. Where a source of every fram
 frame too, with all candidates. A cue is one input of the networks: a number that speaks for or against a position.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 import numpy as np

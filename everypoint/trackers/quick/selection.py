@@ -3,8 +3,6 @@
 The motion models, their long tracks and the geometry call it too, with candidates of their own.
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.base.host.threads import in_threads

@@ -1,7 +1,5 @@
 """Tracks points through one step of ``quick``: propose, select, refine. Only difficult points get every source."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Sequence
 from types import ModuleType

@@ -1,7 +1,5 @@
 """The steps in which ``quick`` sweeps through a long video. They depend on its key frames alone."""
 
-from __future__ import annotations
-
 import itertools
 from typing import Any
 

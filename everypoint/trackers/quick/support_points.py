@@ -3,8 +3,6 @@
 They give each query the candidate of :mod:`.neighbours`, and the selection some of its cues.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Iterable
 from typing import NamedTuple

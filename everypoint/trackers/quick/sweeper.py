@@ -4,8 +4,6 @@ The sweep advances in steps. A step reads some key frames beyond those that it d
 its decisions end. The sources continue from their saved state there, and the selection compares with the query.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import cast
 

@@ -1,7 +1,5 @@
 """Takes ``quick`` through a video: in a sweep of several steps, or of one if the video is short."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import logging

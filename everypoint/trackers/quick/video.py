@@ -1,7 +1,5 @@
 """What the sources of ``quick`` may read of one step: its key frames, and all its frames."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, NamedTuple
 

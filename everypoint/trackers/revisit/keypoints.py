@@ -1,7 +1,5 @@
 """ORB keypoints of a frame (Rublee et al., 2011), and their matches with those of another."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import cv2

@@ -1,7 +1,5 @@
 """The earlier views in which points are remembered."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import cv2

@@ -1,7 +1,5 @@
 """Predicts points of an earlier view from the matches around them."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 

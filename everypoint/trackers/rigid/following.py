@@ -1,7 +1,5 @@
 """Takes rigid templates from their queries through a video, beside the tracks that they check."""
 
-from __future__ import annotations
-
 import functools
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Matches rigid templates in one frame, as compiled loops. A *pose* is a position (x, y index) and an angle."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Follows all templates of each point, and keeps the matches of the best ones."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.data.video.views import filtered

@@ -1,7 +1,5 @@
 """The templates of a query: discs of its texture in several sizes, the silhouette of a plain thing, or a spot."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 

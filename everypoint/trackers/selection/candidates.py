@@ -1,7 +1,5 @@
 """The candidates of the selection: guesses of where points are in all frames, each with what its source knows."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 import cv2

@@ -4,8 +4,6 @@ A cue is an array that broadcasts to [K, T, N], for K candidates, with values of
 depend on the video and on its own candidates alone.
 """
 
-from __future__ import annotations
-
 import functools
 import itertools
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The decision of the selection: from rated candidates to one position, visibility and confidence per frame."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

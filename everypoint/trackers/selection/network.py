@@ -1,7 +1,5 @@
 """The network that rates candidates by their cues."""
 
-from __future__ import annotations
-
 import functools
 import itertools
 import json

@@ -7,8 +7,6 @@ the two ends of a handle decide how far it has moved along its axis.
 A *pose* [3, 2] maps the homogeneous coordinates of an outline to index points. Its last row is the tracked point.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import cv2

@@ -4,8 +4,6 @@ If those at a candidate's place have come from somewhere else, that place shows 
 or the candidate is wrong. This also holds where both surfaces have the same colour.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Cues against a change of identity. A twin looks as right as the point itself, so only the way to it can tell."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.base.array_trees import by_frame

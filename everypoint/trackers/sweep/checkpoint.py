@@ -4,8 +4,6 @@ A sweep has two files. A journal gets the tracks of the frames since the last sa
 length. The other file has the points' state, and is replaced afterwards. Records that are ahead of it are dropped.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import logging

@@ -1,7 +1,5 @@
 """Leads a tracker through a video, frame by frame. Points join it in the frames of their queries."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import logging

@@ -1,7 +1,5 @@
 """Divides queries among the calls of a tracker's function. Tracking and its estimate share this plan."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

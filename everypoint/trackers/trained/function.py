@@ -1,7 +1,5 @@
 """Runs a tracker that is a function of frames and queries: resizing, batches of points, and the backward pass."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 from typing import Any

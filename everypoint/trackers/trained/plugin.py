@@ -1,7 +1,5 @@
 """Another package's function as a tracker."""
 
-from __future__ import annotations
-
 import functools
 import logging
 from collections.abc import Callable

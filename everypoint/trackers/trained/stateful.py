@@ -1,7 +1,5 @@
 """Runs a tracker's function that takes one frame at a time, and keeps a state between its calls."""
 
-from __future__ import annotations
-
 import logging
 from collections import deque
 from collections.abc import Callable, Iterable

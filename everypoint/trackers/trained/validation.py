@@ -1,7 +1,5 @@
 """Validates what a tracker's function returns, and names the usual mistakes of an adapter."""
 
-from __future__ import annotations
-
 import functools
 import logging
 from typing import Any

@@ -1,7 +1,5 @@
 """How a video is divided into temporal windows."""
 
-from __future__ import annotations
-
 import bisect
 import itertools
 from collections.abc import Iterable, Sequence

@@ -5,8 +5,6 @@ red and green are linear in x and y, and good for any texture that moves as a wh
 it does the visibility, so that a test can paint an occluder in blue.
 """
 
-from __future__ import annotations
-
 import hashlib
 
 import torch

@@ -4,8 +4,6 @@ It refuses what the real one would refuse, and also what the real one would sile
 that do not overlap). What it leaves undefined (positions before a query) is far off and said to be visible.
 """
 
-from __future__ import annotations
-
 import torch
 import torch.nn.functional as F
 from cotracker.motion import frame_motion, sample

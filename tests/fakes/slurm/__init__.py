@@ -17,8 +17,6 @@ is no accounting. What was asked for, and when each life of a job began and ende
 :func:`history` reads.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import stat

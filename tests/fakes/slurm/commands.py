@@ -1,7 +1,5 @@
 """The commands of :mod:`tests.fakes.slurm`: ``python commands.py sbatch ...``."""
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

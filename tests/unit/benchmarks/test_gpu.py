@@ -1,7 +1,5 @@
 """benchmarks/speed/gpu.py: a measurement that fails is reported, and the next one runs."""
 
-from __future__ import annotations
-
 import importlib
 import sys
 from types import ModuleType

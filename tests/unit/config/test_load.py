@@ -1,7 +1,5 @@
 """Every mistake in a configuration becomes one sentence that names the key and the cure."""
 
-from __future__ import annotations
-
 import math
 import re
 

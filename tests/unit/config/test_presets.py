@@ -1,7 +1,5 @@
 """Presets are data: they load, share stages, and can be changed key by key."""
 
-from __future__ import annotations
-
 import re
 from typing import ClassVar, Literal
 

@@ -1,7 +1,5 @@
 """The metrics again, one comparison at a time, from their definitions: for comparison with the fast ones."""
 
-from __future__ import annotations
-
 import math
 
 

@@ -1,7 +1,5 @@
 """``everypoint evaluate`` on files of any origin."""
 
-from __future__ import annotations
-
 import json
 import pickle
 

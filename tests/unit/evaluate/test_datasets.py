@@ -1,7 +1,5 @@
 """The scores on folders in the layouts of the field's data sets, against those of their authors' code."""
 
-from __future__ import annotations
-
 import json
 
 import numpy as np

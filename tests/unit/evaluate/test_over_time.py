@@ -1,7 +1,5 @@
 """AJ_RD against its authors' figures and by hand; accuracy by time against TAP-Vid's metrics."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

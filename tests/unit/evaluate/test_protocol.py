@@ -1,7 +1,5 @@
 """From a tracks file and annotations to the numbers: rows, scale, frame border, protocol, means."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """Query sampling: the specification's example, the reference vectors, properties."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """TAP-Vid metrics: the specification's hand examples, the reference vectors, a slow twin, properties."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """Models in windows: the same tracks as in one piece, and lost points come back."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Tracks read out of models of rays and of pixels."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 import torch

@@ -1,7 +1,5 @@
 """Models in temporal windows, on a square that slides over a background."""
 
-from __future__ import annotations
-
 import zipfile
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """Loss, starts and measures, against loops and their definitions."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 import torch

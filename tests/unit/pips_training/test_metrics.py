@@ -1,7 +1,5 @@
 """PIPs++ metrics: the specification's table, the reference vectors, properties."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

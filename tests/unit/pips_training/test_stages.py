@@ -1,7 +1,5 @@
 """The plan of training and tests, the launch of several processes, and the demo."""
 
-from __future__ import annotations
-
 import json
 import sys
 

@@ -1,7 +1,5 @@
 """The tests on data sets: what is scored, in which coordinates, and how it is shown."""
 
-from __future__ import annotations
-
 import io
 import logging
 import pickle

@@ -1,7 +1,5 @@
 """The training loop on a network of five numbers: samples, resume, signals, ranks; and its log."""
 
-from __future__ import annotations
-
 import json
 import logging
 import os

@@ -1,7 +1,5 @@
 """The real network in training: a stop in the middle changes no bit, validation runs, the model is one that loads."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

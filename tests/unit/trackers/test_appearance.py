@@ -1,7 +1,5 @@
 """A few labels teach quick the appearance of their points, and its tracks propose the next frame to label."""
 
-from __future__ import annotations
-
 import functools
 
 import numpy as np

@@ -1,7 +1,5 @@
 """chain: adjacent flows against exact ground truth."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

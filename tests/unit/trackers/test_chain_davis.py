@@ -1,7 +1,5 @@
 """Preset ``chain`` on real videos against an independent computation: OpenCV's sampling, float64, own metric loop."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The boundary of the read-out: original raster in, working index inside, original raster out."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import numpy as np

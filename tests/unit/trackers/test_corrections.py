@@ -1,7 +1,5 @@
 """Corrected tracks against the exact ones of rendered scenes."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

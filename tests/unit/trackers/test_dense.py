@@ -1,7 +1,5 @@
 """Every pixel of a frame against the exact motion of rendered scenes."""
 
-from __future__ import annotations
-
 import functools
 
 import numpy as np

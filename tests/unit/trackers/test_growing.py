@@ -1,7 +1,5 @@
 """Tracks that grow step by step, in any order, are those of the whole video."""
 
-from __future__ import annotations
-
 import weakref
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """Final tracks replace the draft window by window, whichever arrives first."""
 
-from __future__ import annotations
-
 import itertools
 
 import numpy as np

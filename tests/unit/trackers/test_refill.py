@@ -1,7 +1,5 @@
 """A grid that refills, in a pan that leaves nothing of the first frame."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 from scipy.spatial import cKDTree

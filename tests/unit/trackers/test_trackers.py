@@ -1,7 +1,5 @@
 """Which tracker runs, what it needs, and the read-out of a model alone."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Rendered scenes as flow stores with exact flows, and the true tracks to compare with. Index coordinates."""
 
-from __future__ import annotations
-
 import functools
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 A model brings what moves to the front, where it hides the background. So far and near surfaces are shown apart.
 """
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 

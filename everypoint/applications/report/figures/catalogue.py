@@ -1,7 +1,5 @@
 """Which figures an experiment has. This follows from its configuration, so that a rule can declare them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Figures with one curve per method. A band around a curve is the standard deviation over seeds."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -3,8 +3,6 @@
 Each method is shown by its first finished seed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 

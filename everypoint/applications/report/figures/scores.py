@@ -3,8 +3,6 @@
 They show dots instead of bars, so that an axis need not start at zero and can span just the differences.
 """
 
-from __future__ import annotations
-
 import textwrap
 from typing import Any
 

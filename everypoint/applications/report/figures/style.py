@@ -1,7 +1,5 @@
 """What all figures share: fonts, the colour, dashes and marker of each method, and the legend."""
 
-from __future__ import annotations
-
 import math
 import textwrap
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """What a strip of frames shows: the same points of each method and of the ground truth, with their trails."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Draw each figure of an experiment, and write its files."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import logging

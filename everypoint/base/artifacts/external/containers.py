@@ -1,7 +1,5 @@
 """Load the named arrays of a user's file or folder: npz, npy, torch.save or pickle. No code in them can run."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from pathlib import Path

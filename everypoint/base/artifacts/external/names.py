@@ -9,8 +9,6 @@ DINO-Tracker trajectories [N, T, 2], occlusions or occlusion_preds [N, T]
 ============ ===================================================================================================
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 

@@ -5,8 +5,6 @@ file has five pickles: a magic number, a version, facts of the machine, the cont
 follow the storages, each with its length in elements.
 """
 
-from __future__ import annotations
-
 import os
 from collections import OrderedDict
 from typing import Any, BinaryIO

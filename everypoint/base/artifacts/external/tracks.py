@@ -1,7 +1,5 @@
 """Find the tracks, their visibility, queries and frame size among the arrays of another program's file."""
 
-from __future__ import annotations
-
 import logging
 import math
 import re

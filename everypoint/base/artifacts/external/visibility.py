@@ -1,7 +1,5 @@
 """Convert a tracker's visibility, given as booleans, probabilities or logits, to the probability of being visible."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 

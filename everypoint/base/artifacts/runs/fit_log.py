@@ -1,7 +1,5 @@
 """What the rows of a motion model's ``train.jsonl`` tell about its fit."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import math

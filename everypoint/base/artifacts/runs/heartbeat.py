@@ -4,8 +4,6 @@ Each holder keeps touching an empty file ``LOCK.PID@HOST``, and only then looks 
 start together, at least one sees the other.
 """
 
-from __future__ import annotations
-
 import contextlib
 import glob
 import logging

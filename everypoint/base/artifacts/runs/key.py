@@ -3,8 +3,6 @@
 ``everypoint.pipeline.stages.framework.keys`` derives the keys. A result is current if it has the key that is wanted.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterable, Mapping

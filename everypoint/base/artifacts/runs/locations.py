@@ -4,8 +4,6 @@ A record stores paths relative to its folder of results, and the *origin*: where
 The origin finds the inputs that have stayed behind when the results were moved alone.
 """
 
-from __future__ import annotations
-
 import contextlib
 import filecmp
 import functools

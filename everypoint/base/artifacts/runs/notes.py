@@ -1,7 +1,5 @@
 """Collects a stage's warnings about the user's files, for the terminal and the report."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import logging.handlers

@@ -1,7 +1,5 @@
 """The configuration of the last run, which its folder of results records for the viewer and for Python."""
 
-from __future__ import annotations
-
 import functools
 import logging
 import os

@@ -1,7 +1,5 @@
 """Temporary folders that do not outlast a killed process for good: the next one on its machine removes them."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Results that a run has found damaged. They stay in hidden folders until ``everypoint clean``."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

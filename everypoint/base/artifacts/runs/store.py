@@ -4,8 +4,6 @@ An entry is the folder ``keys/STAGE/KEY``. It appears by a rename when it is com
 ``everypoint clean`` deletes entries. A results folder has its own copy of each result, or hard links to a large one.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import logging

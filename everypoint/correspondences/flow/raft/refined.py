@@ -4,8 +4,6 @@ RAFT matches cells of 8 x 8 pixels and upsamples the result. It finds large moti
 which add up along a track. One level of DIS's patch search, started from RAFT's flow, removes much of that error.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 

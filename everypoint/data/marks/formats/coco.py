@@ -3,8 +3,6 @@
 Its extensions for videos (TAO, CocoVID, YouTube-VIS) add a list of videos, and the frame number of each image.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 from typing import Any

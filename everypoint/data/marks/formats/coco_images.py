@@ -1,7 +1,5 @@
 """Which images of a COCO file belong to a video, and which of its frames each one is."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 from pathlib import PureWindowsPath

@@ -1,7 +1,5 @@
 """labelme: one JSON file per frame, in raster pixels. Shapes with one label and one ``group_id`` are one thing."""
 
-from __future__ import annotations
-
 import base64
 import logging
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """MOTChallenge: rows ``frame, id, left, top, width, height, confidence ...``. Frames and pixels count from 1."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """Text that has rows of numbers and no header, as MOT and YOLO write it."""
 
-from __future__ import annotations
-
 import math
 
 from everypoint.data.marks.source import MarkSource

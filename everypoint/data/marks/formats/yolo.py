@@ -3,8 +3,6 @@
 Ultralytics appends the confidence and the track's id if it has them, and numbers the frames of a video from 1.
 """
 
-from __future__ import annotations
-
 import logging
 import re
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """YouTube-VIS and OVIS: COCO with one annotation per object, which lists its box and its mask in every image."""
 
-from __future__ import annotations
-
 from pathlib import PureWindowsPath
 from typing import Any
 

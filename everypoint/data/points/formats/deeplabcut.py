@@ -1,7 +1,5 @@
 """DeepLabCut's ``CollectedData`` tables and its results. Frames count from 0; the first pixel's centre is (0, 0)."""
 
-from __future__ import annotations
-
 import dataclasses
 import functools
 import itertools

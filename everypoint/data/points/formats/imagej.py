@@ -4,8 +4,6 @@ The first pixel's centre is (0, 0) for point selections, and (0.5, 0.5) for the 
 Results are in the unit of a calibrated image, which they do not name.
 """
 
-from __future__ import annotations
-
 import logging
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Trajectories of trackpy, Mosaic and MTrackJ. Frames count from 0; the first pixel's centre is (0, 0)."""
 
-from __future__ import annotations
-
 import logging
 
 import numpy as np

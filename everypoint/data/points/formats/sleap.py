@@ -1,7 +1,5 @@
 """SLEAP's files, which sleap-io reads. Frames count from 0; the first pixel's centre is (0, 0)."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import importlib.util

@@ -1,7 +1,5 @@
 """TrackMate's CSV and XML. Frames count from 0; positions are calibrated, and the first pixel's centre is (0, 0)."""
 
-from __future__ import annotations
-
 import itertools
 import logging
 import re

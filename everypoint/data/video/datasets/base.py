@@ -1,7 +1,5 @@
 """The interface of a data set's reader, and the labels that it returns."""
 
-from __future__ import annotations
-
 import logging
 from abc import ABC, abstractmethod
 from collections.abc import Mapping

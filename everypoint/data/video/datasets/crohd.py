@@ -4,8 +4,6 @@
 ``frame,id,left,top,width,height,conf,class,visibility``. The split test has no labels.
 """
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Mapping
 from dataclasses import replace

@@ -4,8 +4,6 @@
 [N, 3], whose first columns are x and y, and ``verts_inds_vis`` [N]. The right camera is not scored.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 

@@ -4,8 +4,6 @@
 the known positions, and ``vis_valids`` the known values of ``visibs``, whose default is 0.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

@@ -6,8 +6,6 @@ array is true where a point is occluded (``cotracker/datasets/kubric_movif_datas
 ``ROOT/GROUP/SEQ/annot.npy``, with the frames first and true visibility.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

@@ -3,8 +3,6 @@
 ``ROOT/{train,val,test}/SEQ/`` contains ``rgbs/rgb_%05d.jpg`` and ``anno.npz``, which was ``annotations.npz`` at first.
 """
 
-from __future__ import annotations
-
 import zipfile
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Find the reader of a folder or of a clip, and list a data set's clips."""
 
-from __future__ import annotations
-
 import logging
 import os
 import re

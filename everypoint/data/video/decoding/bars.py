@@ -1,7 +1,5 @@
 """Find plain bars, mostly black, on two or four sides of the picture. They may contain a clock or subtitles."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 

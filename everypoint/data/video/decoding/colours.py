@@ -4,8 +4,6 @@ HDR is tone-mapped when it is decoded, because networks, the viewer, PNG images 
 tags kept, white paint would mean 10,000 nits in PQ.
 """
 
-from __future__ import annotations
-
 import functools
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@ list, so their demuxers never run, whatever a file is called. ``mov`` can name o
 only with its option ``enable_drefs``.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import NamedTuple

@@ -4,8 +4,6 @@ Frames are the stored ones in presentation order, upright. None is duplicated or
 ``fps`` is the rate of the source, whatever the ``stride``. docs/clips.md has the rules for each kind of source.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping

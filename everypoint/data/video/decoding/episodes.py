@@ -1,7 +1,5 @@
 """Compares the frames of an episode with the length and the rate that its container declares."""
 
-from __future__ import annotations
-
 import math
 
 from everypoint.config.sections import FramesOptions

@@ -1,7 +1,5 @@
 """Decode a video while it arrives, from a pipe or a network camera, with as little delay as FFmpeg allows."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import math

@@ -5,8 +5,6 @@ to other files (:mod:`.decoding.containers`), and only the ``file`` protocol. A 
 (:mod:`.decoding.process`), and frames that are too large are refused before they are decoded.
 """
 
-from __future__ import annotations
-
 import contextlib
 import dataclasses
 import datetime

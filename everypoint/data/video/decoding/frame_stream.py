@@ -1,7 +1,5 @@
 """Decode a video file in a worker process, and receive its frames one at a time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import numpy as np

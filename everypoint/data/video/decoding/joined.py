@@ -1,7 +1,5 @@
 """Several video files that are read in place as one recording, with continuous frame numbers and times."""
 
-from __future__ import annotations
-
 import bisect
 import contextlib
 import dataclasses

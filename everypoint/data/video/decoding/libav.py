@@ -3,8 +3,6 @@
 To start quickly, this module does not import numpy. Time stamps are microseconds from the start of the file.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import logging

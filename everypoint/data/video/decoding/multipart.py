@@ -4,8 +4,6 @@ Cameras omit the first boundary, declare another one than they send, or give the
 images are found by their own markers (ITU-T T.81, annex B), and everything between them is ignored.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 

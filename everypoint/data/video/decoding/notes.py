@@ -1,7 +1,5 @@
 """Sentences about what is unusual in a video file, or wrong with it."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.config.sections import FramesOptions

@@ -5,8 +5,6 @@ tifffile's series would open the other files by the paths in the XML, and list a
 See https://docs.openmicroscopy.org/latest/ome-model/ome-tiff/specification.html
 """
 
-from __future__ import annotations
-
 import collections
 import contextlib
 import math

@@ -1,7 +1,5 @@
 """The times and keyframes of a video, from its packets: thousands of frames are known before one is decoded."""
 
-from __future__ import annotations
-
 import bisect
 import itertools
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """What applies to all frames, whatever they were read from: a largest size, no transparency, one way to shrink."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

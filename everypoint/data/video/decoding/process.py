@@ -1,7 +1,5 @@
 """Send requests to :mod:`.libav` in a worker process, whose time and memory are limited whatever a file does to it."""
 
-from __future__ import annotations
-
 import collections
 import contextlib
 import math

@@ -1,7 +1,5 @@
 """Finds the frames of a range in its video. A file is probed and indexed once, however many ranges it has."""
 
-from __future__ import annotations
-
 import bisect
 from collections.abc import Sequence
 from pathlib import Path

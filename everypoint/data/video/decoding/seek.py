@@ -1,7 +1,5 @@
 """Read the frames in use of a video from any of them on."""
 
-from __future__ import annotations
-
 import itertools
 from abc import ABC, abstractmethod
 from collections.abc import Generator, Iterator

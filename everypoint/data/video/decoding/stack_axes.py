@@ -1,7 +1,5 @@
 """Which images of a TIFF stack follow each other in time, by the axes that tifffile reports."""
 
-from __future__ import annotations
-
 import json
 import math
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Videos stored picture by picture, so that any frame can be read by itself: images, pages of a TIFF, TAP-Vid."""
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import os

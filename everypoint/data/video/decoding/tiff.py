@@ -1,7 +1,5 @@
 """Read TIFF files with tifffile: single images, and the stacks of microscopes and ImageJ, whose pages are frames."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import itertools

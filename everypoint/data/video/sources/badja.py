@@ -3,8 +3,6 @@
 Its folder has ``joint_annotations/NAME.json``, which name their frames and masks below ``DAVIS/``.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 from pathlib import Path

@@ -4,8 +4,6 @@
 accents are stored in another way, unless another video has exactly that name.
 """
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import os

@@ -1,7 +1,5 @@
 """Leave out folders of depth images, where data sets and depth models put them, so that they are not tracked."""
 
-from __future__ import annotations
-
 import collections
 import os
 import re

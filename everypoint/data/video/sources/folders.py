@@ -1,7 +1,5 @@
 """Search a folder and all below it for video files, folders of images, and the files that belong to them."""
 
-from __future__ import annotations
-
 import collections
 import os
 import re

@@ -1,7 +1,5 @@
 """Tells a recording that a camera or a copy still appends to from one that has been replaced."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """Identifies a range or a container's member by its own bytes, so that the rest of its file may change."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Sequence
 from dataclasses import replace

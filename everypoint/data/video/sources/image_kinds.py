@@ -1,7 +1,5 @@
 """Tell depth images from frames, by the words in their names and by their pixels."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import re

@@ -1,7 +1,5 @@
 """A clip of a list or a container, as Python's users hold it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What a list of clips or a container tells about one clip, besides its file."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any, NamedTuple

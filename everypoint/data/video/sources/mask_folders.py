@@ -1,7 +1,5 @@
 """Give folders of masks to their videos, where data sets put them, so that they are not tracked as videos."""
 
-from __future__ import annotations
-
 import functools
 import os
 import re

@@ -1,7 +1,5 @@
 """Tells what a container or a list has besides its clips and failures: what is left out, and what is in doubt."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterable
 from typing import NamedTuple

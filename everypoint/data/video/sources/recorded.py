@@ -1,7 +1,5 @@
 """``sources.json`` in a folder of results: which video each of its folders was made from."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Entries of recordings in several files, and of sources that are opened again as they were tracked."""
 
-from __future__ import annotations
-
 import collections
 import functools
 import os

@@ -1,7 +1,5 @@
 """What the names of images tell: their order in time, and whether they form several series, such as two cameras."""
 
-from __future__ import annotations
-
 import collections
 import os
 import re

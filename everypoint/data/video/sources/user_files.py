@@ -1,7 +1,5 @@
 """Where the user's own depth, tracks or arrays of a video are."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The files into which cameras split a recording: how they are recognised, and in which order they belong."""
 
-from __future__ import annotations
-
 import collections
 import functools
 import glob

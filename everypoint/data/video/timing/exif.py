@@ -1,7 +1,5 @@
 """The time at which a photo was taken, from its EXIF data (CIPA DC-008)."""
 
-from __future__ import annotations
-
 import contextlib
 import datetime
 import itertools

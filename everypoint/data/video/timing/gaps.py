@@ -1,7 +1,5 @@
 """The time that passes between two files of a recording, by the first clock that tells it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ Photos every 2.5 s have steps of 2 and 3 s in their names, and those of a burst 
 would swing, or be infinite.
 """
 
-from __future__ import annotations
-
 import datetime
 import functools
 import zoneinfo

@@ -3,8 +3,6 @@
 Only a date with its year, or a Unix time with a fraction, states a time. For other digits, ``frames.clock`` decides.
 """
 
-from __future__ import annotations
-
 import calendar
 import datetime
 import itertools

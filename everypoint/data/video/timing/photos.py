@@ -3,8 +3,6 @@
 Each reading gives a list of indices into the files, which come in the order of their numbers.
 """
 
-from __future__ import annotations
-
 import itertools
 import os
 import re

@@ -5,8 +5,6 @@ real pause, unless it belongs to the cadence of a conversion, or the motion catc
 lack the noise that the camera gives each new picture.
 """
 
-from __future__ import annotations
-
 import itertools
 
 import cv2

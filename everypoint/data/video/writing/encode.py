@@ -1,7 +1,5 @@
 """Write videos: H.264 in an MP4 file, which every browser plays, and ProRes 4444 or VP9 with alpha."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

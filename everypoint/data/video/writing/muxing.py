@@ -1,7 +1,5 @@
 """Encode frames and sound into a file with PyAV, which is loaded only by the processes that write videos."""
 
-from __future__ import annotations
-
 import itertools
 import math
 import os

@@ -1,7 +1,5 @@
 """The sound that belongs to the frames in use."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterator
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Check a cluster on the path that the run will take: through Snakemake, its plug-in and the user's profile."""
 
-from __future__ import annotations
-
 import argparse
 import tempfile
 from collections.abc import Generator, Iterator

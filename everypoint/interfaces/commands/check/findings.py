@@ -1,7 +1,5 @@
 """The results of checks, the verdict, and the file for a bug report."""
 
-from __future__ import annotations
-
 import datetime
 from collections.abc import Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Run stages on the GPU, compare their results, and turn each outcome into a finding."""
 
-from __future__ import annotations
-
 import functools
 import gc
 import time

@@ -1,7 +1,5 @@
 """Check the software, the folders, the GPU's driver and the weights of this machine, and then its GPU stages."""
 
-from __future__ import annotations
-
 import os
 import platform
 import tempfile

@@ -3,8 +3,6 @@
 Results are dense arrays. A choice, such as of the best matches, could differ in full because of rounding alone.
 """
 
-from __future__ import annotations
-
 import functools
 import tempfile
 from collections.abc import Callable

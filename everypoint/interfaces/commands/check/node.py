@@ -1,7 +1,5 @@
 """What a test job checks on its compute node."""
 
-from __future__ import annotations
-
 import faulthandler
 import os
 import socket

@@ -1,7 +1,5 @@
 """What the login node asks of the test jobs. They talk through files in the shared working directory."""
 
-from __future__ import annotations
-
 import dataclasses
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Chooses the test jobs: one per kind of request of the user's run, and one for each other partition."""
 
-from __future__ import annotations
-
 from collections.abc import Generator, Iterator, Mapping, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The user's profile for SLURM, as Snakemake itself reads it."""
 
-from __future__ import annotations
-
 import contextlib
 import importlib.util
 import io

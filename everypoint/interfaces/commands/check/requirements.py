@@ -1,7 +1,5 @@
 """The weights and packages that the plan of the user's configuration needs."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Generator, Iterable, Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A rendered scene with exact matches and long tracks, on which checks and benchmarks run."""
 
-from __future__ import annotations
-
 import dataclasses
 import functools
 

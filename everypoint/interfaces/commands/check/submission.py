@@ -1,7 +1,5 @@
 """Lets Snakemake submit the test jobs with the user's profile, and turns what happens to them into findings."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import signal

@@ -1,7 +1,5 @@
 """What the jobs of the user's run will request from SLURM, according to a dry run of the real workflow."""
 
-from __future__ import annotations
-
 import logging
 import os
 import subprocess

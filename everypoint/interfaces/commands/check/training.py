@@ -1,7 +1,5 @@
 """A few optimiser steps of the presets with a motion model, in a form that can be compared."""
 
-from __future__ import annotations
-
 import copy
 import statistics
 import time

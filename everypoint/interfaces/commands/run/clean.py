@@ -1,7 +1,5 @@
 """``everypoint clean``: deletes what no results folder uses, and what abandoned jobs have left."""
 
-from __future__ import annotations
-
 import collections
 import contextlib
 import dataclasses

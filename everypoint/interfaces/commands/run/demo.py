@@ -1,7 +1,5 @@
 """The inputs and the first tracks of ``everypoint demo``. The workflow's folder ``demo`` has its options."""
 
-from __future__ import annotations
-
 import argparse
 import importlib.util
 import logging

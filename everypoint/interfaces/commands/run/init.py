@@ -1,7 +1,5 @@
 """``everypoint init``: makes the working directory a Snakemake project that imports our workflow."""
 
-from __future__ import annotations
-
 import argparse
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The items of one video, with one history and one Save."""
 
-from __future__ import annotations
-
 import itertools
 import operator
 import secrets

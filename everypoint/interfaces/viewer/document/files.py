@@ -1,7 +1,5 @@
 """The files beside a video that hold its points, measures and objects. Each is a ``Store`` of the document."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any

@@ -8,8 +8,6 @@
 ``view`` holds what only the page needs, and is never saved. An item never changes: an edit replaces it.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from typing import Annotated, Any, NamedTuple

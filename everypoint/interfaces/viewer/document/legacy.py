@@ -1,7 +1,5 @@
 """The unsaved points, measures and objects that earlier releases have left in the cache folder."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Sequence

@@ -5,8 +5,6 @@ Both changes apply. If they concern the same value, the edit in the page wins. A
 Files are not locked instead, because that would shut out a text editor.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable
 from typing import Any
 

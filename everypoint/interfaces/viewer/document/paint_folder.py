@@ -1,7 +1,5 @@
 """The folder ``NAME.paint`` beside a video, as a ``Store`` of the document."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Mapping
 from pathlib import Path

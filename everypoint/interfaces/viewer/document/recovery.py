@@ -1,7 +1,5 @@
 """Unsaved work, in the cache folder. Unlike tracks it cannot be computed again, so it is never dropped for space."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import hashlib

@@ -1,7 +1,5 @@
 """What all sources of frames share, and how cameras of any kind number their frames and reconnect."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import time

@@ -1,7 +1,5 @@
 """A camera of this machine, which OpenCV reads."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import math

@@ -1,7 +1,5 @@
 """``everypoint live``: follow points in a camera, a stream or a playing file, for a page or another program."""
 
-from __future__ import annotations
-
 import argparse
 import errno
 import math

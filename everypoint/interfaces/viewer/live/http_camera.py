@@ -1,7 +1,5 @@
 """Open the stream of a camera over HTTP. No error names more of its address than the host, or has a cause that does."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import logging

@@ -1,7 +1,5 @@
 """Hands frames from the thread that reads them to the tracker's, and decides which ones are skipped."""
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from typing import NamedTuple

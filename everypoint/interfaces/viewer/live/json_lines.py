@@ -1,7 +1,5 @@
 """Sends the positions to another program, as one line of JSON per tracked frame."""
 
-from __future__ import annotations
-
 import json
 import logging
 import threading

@@ -1,7 +1,5 @@
 """The video of a recording, and beside it the queries with which ``view`` and ``run`` track the same points."""
 
-from __future__ import annotations
-
 import logging
 import queue
 import threading

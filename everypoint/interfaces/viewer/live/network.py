@@ -1,7 +1,5 @@
 """Network cameras. Only the host and port of an address are ever shown: paths and queries hold passwords, too."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import re

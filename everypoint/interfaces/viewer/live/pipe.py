@@ -1,7 +1,5 @@
 """Sources that ffmpeg decodes as they arrive, and the simplest of them: a pipe."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A file that is played like a camera."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import threading

@@ -1,7 +1,5 @@
 """The points of a live session: their names, the queries that wait for their frame, and the grid."""
 
-from __future__ import annotations
-
 import logging
 import sys
 from collections.abc import Iterable, Sequence

@@ -3,8 +3,6 @@
 Until a file is complete, its frames are also saved in short segments, so that a crash loses only the last one.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import threading

@@ -1,7 +1,5 @@
 """The addresses of the live page. A frame is sent together with its points, so that the two always match."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable
 from pathlib import Path

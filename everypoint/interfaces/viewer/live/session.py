@@ -3,8 +3,6 @@
 One thread reads the source. Another one owns the stream, and runs its steps and the edits in the order of arrival.
 """
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import threading

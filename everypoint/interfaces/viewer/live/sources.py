@@ -1,7 +1,5 @@
 """Opens the source that the command line names, and refuses the options that do not apply to it."""
 
-from __future__ import annotations
-
 import argparse
 import math
 import os

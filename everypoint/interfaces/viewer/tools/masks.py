@@ -1,7 +1,5 @@
 """The masks on screen: a new mark changes its frame at once, and then each object is followed through the video."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 Loading SAM 2 earlier would cost everybody its memory, and compete with the first clicks on points.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Collection, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The Paint tool: a task carries the document's layers through the video, behind its objects."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import secrets

@@ -1,7 +1,5 @@
 """Carries a layer through the video as the workflow does, after fitting a model if there is none."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 from typing import Any, cast

@@ -1,7 +1,5 @@
 """Curves and surfaces of the tracks that the page shows."""
 
-from __future__ import annotations
-
 import base64
 import dataclasses
 from collections.abc import Sequence

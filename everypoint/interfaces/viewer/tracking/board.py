@@ -1,7 +1,5 @@
 """A thread-safe cache of the viewer's tracks, which fill up frame by frame."""
 
-from __future__ import annotations
-
 import json
 import threading
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """Tracks saved points into the open range of frames if they have no label in it."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 from pathlib import Path

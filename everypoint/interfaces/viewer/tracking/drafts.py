@@ -1,7 +1,5 @@
 """Tracks clicked points with the preset ``draft`` in the background, the frames nearest to the screen's first."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import threading

@@ -1,7 +1,5 @@
 """The points of one video: drafts at once, and the exact tracks as they become final."""
 
-from __future__ import annotations
-
 import math
 import threading
 import time

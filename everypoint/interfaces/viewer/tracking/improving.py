@@ -1,7 +1,5 @@
 """The exact tracker. It runs in a :class:`Worker`, so that clicks never wait for it, and tracks one step per call."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import threading

@@ -4,8 +4,6 @@
 only once the occlusions that cross its ends are final too.
 """
 
-from __future__ import annotations
-
 import bisect
 from collections.abc import Sequence
 from typing import TYPE_CHECKING

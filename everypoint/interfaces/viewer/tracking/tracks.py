@@ -1,7 +1,5 @@
 """The tracks of the points and pixels that people ask for: by the exact tracker, or by a run's motion models."""
 
-from __future__ import annotations
-
 import contextlib
 import dataclasses
 import tempfile

@@ -1,7 +1,5 @@
 """Runs the commands of SLURM, and decides for how long the driver repeats one that fails."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import time

@@ -1,7 +1,5 @@
 """What the messages of SLURM and of its plug-in mean, and which setting a user must change."""
 
-from __future__ import annotations
-
 import re
 
 OUTAGE = re.compile(

@@ -4,8 +4,6 @@ The plug-in alone hides why a query fails, and then forgets all jobs. It waits f
 forgotten, that can never start, or whose state is sacct's ``CANCELLED by USER``.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import time

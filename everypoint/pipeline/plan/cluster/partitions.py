@@ -4,8 +4,6 @@ The plug-in for SLURM 2.8.0 knows only the limits that ``partitions.yaml`` state
 to the default partition, which refuses it or has no GPU.
 """
 
-from __future__ import annotations
-
 import functools
 import math
 import os

@@ -8,8 +8,6 @@
 * A step that ends during its preemption fails its job.
 """
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import math

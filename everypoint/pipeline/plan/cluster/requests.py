@@ -5,8 +5,6 @@ to request one. Where memory comes with cores, a job requests enough cores. And 
 partitions allow.
 """
 
-from __future__ import annotations
-
 import functools
 import inspect
 import math

@@ -4,8 +4,6 @@ Snakemake retries every failure, here with more time and memory, and deletes the
 or a refused request fails again, and each try waits in the queue. A job with an unusable GPU gets another node.
 """
 
-from __future__ import annotations
-
 import contextlib
 import glob
 import logging

@@ -1,7 +1,5 @@
 """Attaches our submitter and monitor to the plug-in's executor, and ends a run without leaving jobs behind."""
 
-from __future__ import annotations
-
 import logging
 import time
 from typing import Any

@@ -4,8 +4,6 @@ By default SLURM signals only the task of a step, which is Snakemake, and Snakem
 descendants must not get the signal: Apptainer's helpers would end, and take the image away from a job that is saving.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import signal

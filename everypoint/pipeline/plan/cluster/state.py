@@ -1,7 +1,5 @@
 """What the threads of a driver know about its jobs, and how they report to Snakemake and to the user."""
 
-from __future__ import annotations
-
 import logging
 import math
 import threading

@@ -4,8 +4,6 @@ The plug-in alone loses a group that it cannot submit, and waits for it for ever
 a second on a busy controller or a full queue.
 """
 
-from __future__ import annotations
-
 import functools
 import logging
 import re

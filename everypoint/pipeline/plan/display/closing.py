@@ -1,7 +1,5 @@
 """The end of the log of a plain ``snakemake``, such as a cluster's driver: the summary of ``everypoint run``."""
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import logging

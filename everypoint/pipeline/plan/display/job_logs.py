@@ -1,7 +1,5 @@
 """What the driver reads in the logs and records that its jobs have left."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Reads lists of clips: text files with one path per line, and tables as CSV, JSON Lines or Parquet."""
 
-from __future__ import annotations
-
 import csv
 import glob
 import logging

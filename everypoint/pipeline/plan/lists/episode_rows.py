@@ -1,7 +1,5 @@
 """Applies a row of a list to a container: the row chooses episodes and cameras, and adds its range and columns."""
 
-from __future__ import annotations
-
 import functools
 import re
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Merges the rows of a list that have the same value in the column ``join`` into the row of one recording."""
 
-from __future__ import annotations
-
 import unicodedata
 from collections.abc import Iterable
 

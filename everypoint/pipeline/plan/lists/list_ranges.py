@@ -1,7 +1,5 @@
 """Finds the columns of a list that hold its ranges, and their unit: frames, seconds or time stamps."""
 
-from __future__ import annotations
-
 import itertools
 import logging
 import re

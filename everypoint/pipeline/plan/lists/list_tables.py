@@ -1,7 +1,5 @@
 """The cells of a list of clips, whether it is stored as CSV, JSON Lines or Parquet."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Sequence

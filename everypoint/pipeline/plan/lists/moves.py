@@ -1,7 +1,5 @@
 """Recognises sources that have been moved, so that their clips keep their names and results."""
 
-from __future__ import annotations
-
 import collections
 import itertools
 import os

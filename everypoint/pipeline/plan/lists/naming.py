@@ -1,7 +1,5 @@
 """Gives the chosen clips unique names. A name stays the same from run to run, because results are stored under it."""
 
-from __future__ import annotations
-
 import collections
 import hashlib
 import os

@@ -4,8 +4,6 @@ A clip is named by its path from the folder that contains all chosen ones, so a 
 folder would. A clip that has results keeps its name when other rows change that folder.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import functools
 import logging

@@ -3,8 +3,6 @@
 Snakemake has one set of arguments for all jobs. It binds only the working directory, and makes that the home folder.
 """
 
-from __future__ import annotations
-
 import contextlib
 import dataclasses
 import json

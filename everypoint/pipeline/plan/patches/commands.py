@@ -4,8 +4,6 @@ On Linux they are forks of one server. Otherwise each job would import torch, nu
 of the time that a short video takes. On Windows they get no shell, since Snakemake cannot quote for cmd.exe.
 """
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import functools

@@ -3,8 +3,6 @@
 Such a job writes only to stderr, which Snakemake shares with all other jobs. So each of ours gets a pipe instead.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

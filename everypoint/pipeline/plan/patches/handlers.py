@@ -1,7 +1,5 @@
 """Begins and ends a run also where Snakemake calls no ``onstart``: in an importing workflow, and with --no-hooks."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

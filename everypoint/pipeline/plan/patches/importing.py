@@ -1,7 +1,5 @@
 """Keeps our default target and our limit on memory away from a workflow that imports ours as a module."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from everypoint.pipeline.plan.driver import share_memory

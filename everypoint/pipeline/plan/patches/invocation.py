@@ -3,8 +3,6 @@
 Its workflow learns of the executor only after that, and a dry run discards the executor's settings altogether.
 """
 
-from __future__ import annotations
-
 import argparse
 import inspect
 import os

@@ -4,8 +4,6 @@ Snakemake demands that they have all wildcards of the outputs, lest two jobs sha
 for each of these names, and people look for a log under the name that it had before.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from everypoint.pipeline.plan.rule_names import our_name

@@ -4,8 +4,6 @@ It derives the signature of a method twice per resource. And a dry run formats e
 prints none. Python's garbage collector meanwhile searches the growing graph of jobs, which has no garbage.
 """
 
-from __future__ import annotations
-
 import gc
 import inspect
 from typing import Any

@@ -4,8 +4,6 @@
 finished result would be made again after the project was moved, or because its job now names fewer inputs.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 from typing import Any

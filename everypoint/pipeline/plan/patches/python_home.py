@@ -3,8 +3,6 @@
 With the home of another version, Python cannot start. That concerns conda itself, its environments and images.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import subprocess

@@ -1,7 +1,5 @@
 """How much of its time a job keeps its GPU busy, and what a dry run says about that."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 

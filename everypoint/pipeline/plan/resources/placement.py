@@ -1,7 +1,5 @@
 """Where the jobs of a run go: into which submission on a cluster, and into which software environment."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """How many points the jobs of a video track and from which frames, by which their time and memory are estimated."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 from pathlib import Path

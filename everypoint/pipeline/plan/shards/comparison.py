@@ -1,7 +1,5 @@
 """Compares the tasks of one preset with its stored rows: what is valid, and what a run will replace, and why."""
 
-from __future__ import annotations
-
 import collections
 import functools
 import os

@@ -1,7 +1,5 @@
 """What the outdated shards of a plan cost, judging by the headers of a sample of their clips."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import heapq

@@ -1,7 +1,5 @@
 """The order of a job: all that it needs to track the clips of one shard. The driver writes it before jobs start."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Finds the shards that a run must compute. It decodes no video and writes nothing."""
 
-from __future__ import annotations
-
 import functools
 import itertools
 import os

@@ -1,7 +1,5 @@
 """Counts the finished clips of a run. The driver reads the journals, so this works wherever the jobs run."""
 
-from __future__ import annotations
-
 import logging
 import threading
 import time

@@ -1,7 +1,5 @@
 """Looks at the stored files of a data set, for its plan and its jobs."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Mapping

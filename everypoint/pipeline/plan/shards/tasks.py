@@ -5,8 +5,6 @@ files, and ``content``, the digest of these. The plan compares only their stamps
 stamp differs, the job compares the content, and a file that was only touched or copied keeps its tracks.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import stat

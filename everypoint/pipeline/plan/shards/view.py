@@ -1,7 +1,5 @@
 """What ``everypoint run`` shows of a run with shards: one bar for all clips, and a summary."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any

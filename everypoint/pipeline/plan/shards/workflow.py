@@ -3,8 +3,6 @@
 A job reads only its own order, so its start does not depend on the number of clips. Only the driver loads pyarrow.
 """
 
-from __future__ import annotations
-
 import atexit
 import functools
 import logging

@@ -1,7 +1,5 @@
 """Stage dense: every pixel of the chosen frames, followed through all frames by one preset."""
 
-from __future__ import annotations
-
 import functools
 import logging
 from collections.abc import Sequence

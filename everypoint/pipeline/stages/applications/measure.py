@@ -1,7 +1,5 @@
 """Stage measure: speeds, distances and angles of one video and preset."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from everypoint.base.artifacts.runs.notes import noted

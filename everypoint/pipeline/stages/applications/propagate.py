@@ -1,7 +1,5 @@
 """Stage propagate: the mask or paint beside a video, carried through all its frames by one preset."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Sequence
 from pathlib import Path

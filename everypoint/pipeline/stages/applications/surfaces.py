@@ -1,7 +1,5 @@
 """Stage surfaces: a model's pseudo-depth and canonical space in a few frames, for the figures of an experiment."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from everypoint.base.artifacts.surfaces import save_surfaces

@@ -3,8 +3,6 @@
 Results of other stages and the user's files are paths. Options and the source are JSON.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import functools

@@ -1,7 +1,5 @@
 """A stage is a typed function. A step is one call of it, for one video."""
 
-from __future__ import annotations
-
 import enum
 import functools
 import importlib

@@ -1,7 +1,5 @@
 """Keeps a job from reading files that the user has changed while it waited."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Puts one result into the folder that has its key: from the store if that has it, and otherwise by computing it."""
 
-from __future__ import annotations
-
 import logging
 import time
 from collections.abc import Callable

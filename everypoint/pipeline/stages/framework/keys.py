@@ -5,8 +5,6 @@ weights and plug-ins. Paths do not count. Nor does an option at its default, so 
 A changed default needs a new version of its stage.
 """
 
-from __future__ import annotations
-
 import functools
 import itertools
 import os

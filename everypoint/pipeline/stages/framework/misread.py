@@ -3,8 +3,6 @@
 Their frames get new keys, so that their models are fitted again. Those of all other videos are kept.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 import struct

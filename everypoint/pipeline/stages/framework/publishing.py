@@ -1,7 +1,5 @@
 """Gives finished results their documented paths, and retires those that they replace. No expensive result is lost."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import os

@@ -1,7 +1,5 @@
 """Runs stages one after another in this process, for shards, temporal windows and Python."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Iterable
 from pathlib import Path

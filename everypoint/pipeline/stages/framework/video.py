@@ -1,7 +1,5 @@
 """One video as the chain sees it, and as its jobs open it."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 from pathlib import Path

@@ -6,8 +6,6 @@ falls away from the query's in one step, in the features and in the pixels. Eith
 that are seen (features to thin and turning parts, pixels to fine texture half a pixel off), so both are asked.
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.trackers.chaining.boundary import CONTRAST_SHARE, NOISE_LEVELS, contrast, difference, patches

@@ -1,7 +1,5 @@
 """The evidence from which long tracks are chained. No selection follows that, so each step is checked further."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.supervision.long_tracks.checks.drift import drifted

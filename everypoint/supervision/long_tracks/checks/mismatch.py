@@ -4,8 +4,6 @@ Such a flow agrees with itself there and back, and the twin looks like the query
 better: they still hold the point elsewhere, or they show that the twin has been another thing all along.
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.geometry import inside_index, length

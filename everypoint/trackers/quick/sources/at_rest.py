@@ -1,7 +1,5 @@
 """The candidates of a point that does not move: in the image, or in the scene under a moving camera."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

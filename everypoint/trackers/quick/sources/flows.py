@@ -1,7 +1,5 @@
 """The candidates that every point gets: the track, its template, and its neighbours."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

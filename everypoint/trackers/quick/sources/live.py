@@ -3,8 +3,6 @@
 It also finds points again that have left the picture, by matching whole frames.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

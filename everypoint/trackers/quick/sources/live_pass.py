@@ -1,7 +1,5 @@
 """A pass of the live tracker through the key frames, on the flows and features that are already there."""
 
-from __future__ import annotations
-
 import functools
 from collections import defaultdict
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """The paths of small moving things, such as balls, insects and particles; see :mod:`everypoint.trackers.flight`."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The candidates of AllTracker, if the preset has it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

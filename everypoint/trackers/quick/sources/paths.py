@@ -1,7 +1,5 @@
 """What the sources of every frame share: which points need no search, and the candidate of a path with gaps."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 import numpy as np

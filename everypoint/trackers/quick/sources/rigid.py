@@ -1,7 +1,5 @@
 """The matches of rigid templates, which hold a sharp thing that is too small or too fast for flows and key frames."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

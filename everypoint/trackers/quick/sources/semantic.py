@@ -4,8 +4,6 @@ The selection's networks expect a position within a pixel or two, but a match fi
 rates this candidate.
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.base.host import progress

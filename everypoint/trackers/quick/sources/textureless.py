@@ -1,7 +1,5 @@
 """The candidate of a point without texture, which moves as the outline of its surface does."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from everypoint.trackers.quick.past import KeyPast, KeySource

@@ -1,7 +1,5 @@
 """The places of key frames that are most like some points, beside those where their tracks are."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

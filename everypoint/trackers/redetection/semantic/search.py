@@ -5,8 +5,6 @@ that neither the flows nor its neighbours explain, which keeps it on one leg.
 ``training/semantic_calibration.py`` fits the rating.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 from collections.abc import Iterator, Sequence

@@ -3,8 +3,6 @@
 Flows miss a whole animal that runs fast. Its mutual matches still tell where a foot should be, and so which foot it is.
 """
 
-from __future__ import annotations
-
 import numpy as np
 from scipy.spatial.distance import cdist
 from scipy.special import softmax

@@ -1,7 +1,5 @@
 """Exports, read back by readers of their own: what a compositor would see is where the tracks are."""
 
-from __future__ import annotations
-
 import csv
 import dataclasses
 import json

@@ -1,7 +1,5 @@
 """Masks are written like the given ones, with the names of their frames, and their video plays like its source."""
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import replace
 

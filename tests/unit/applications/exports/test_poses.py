@@ -1,7 +1,5 @@
 """Files for napari, DeepLabCut and SLEAP, read back as those programs read them."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 

@@ -1,7 +1,5 @@
 """STMaps, read by OpenEXR's own library and applied as a compositor does."""
 
-from __future__ import annotations
-
 import sys
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Masks and paint as people save them. A grid reads the same objects as ``propagate``."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import cv2

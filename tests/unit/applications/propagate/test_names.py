@@ -1,7 +1,5 @@
 """A mask belongs to the frame of its name, for a grid as for ``propagate``."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -1,7 +1,5 @@
 """A square slides over a background that moves too. Masks and paint are compared with that exact motion."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import replace
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Small made-up inputs of the report: tracks, frames, metrics, videos."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path

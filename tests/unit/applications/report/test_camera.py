@@ -1,7 +1,5 @@
 """The camera's motion from frames."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.applications.report.camera import Background, dominant_motion

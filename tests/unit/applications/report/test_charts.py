@@ -1,7 +1,5 @@
 """Charts: well-formed, escaped, gaps for missing values, nothing for nothing."""
 
-from __future__ import annotations
-
 import math
 import re
 import xml.etree.ElementTree as ElementTree

@@ -1,7 +1,5 @@
 """From a results folder to reports."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Colours by query position and the even choice of points."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 

@@ -1,7 +1,5 @@
 """The page: self-contained, escaped, sortable, and right for nothing, much, and failures."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import html

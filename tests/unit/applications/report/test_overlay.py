@@ -1,7 +1,5 @@
 """Overlays: where and how points are drawn, trails, sizes, the encoded file."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import cv2

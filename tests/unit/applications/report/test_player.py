@@ -1,7 +1,5 @@
 """The player: its data say where points are, and the page follows one track alone."""
 
-from __future__ import annotations
-
 import base64
 import io
 import re

@@ -1,7 +1,5 @@
 """Discs and rings: position, area, order, borders."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

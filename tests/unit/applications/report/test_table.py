@@ -1,7 +1,5 @@
 """metrics.csv and the means."""
 
-from __future__ import annotations
-
 import csv
 import io
 import math

@@ -1,7 +1,5 @@
 """The page of a training: its curves, self-contained, names escaped."""
 
-from __future__ import annotations
-
 import json
 
 from everypoint.applications.report.training import training_page, write_training_page

@@ -1,7 +1,5 @@
 """A scene with a car of two colours, a mock of SAM 2 that segments by colour, and the real network at a tiny size."""
 
-from __future__ import annotations
-
 import functools
 import json
 from pathlib import Path

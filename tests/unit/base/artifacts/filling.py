@@ -4,8 +4,6 @@ Run as ``python -m tests.unit.base.artifacts.filling FOLDER``. A process of its 
 again.
 """
 
-from __future__ import annotations
-
 import json
 import resource
 import sys

@@ -5,8 +5,6 @@ over and over; ``... atomic|naive calls`` kills before each call that one write 
 forks.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import random

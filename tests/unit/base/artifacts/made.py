@@ -1,7 +1,5 @@
 """Videos for tests, written as the stage ``frames`` writes them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

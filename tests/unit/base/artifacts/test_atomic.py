@@ -1,7 +1,5 @@
 """Files are whole or absent under their final name, whatever happens to their writer."""
 
-from __future__ import annotations
-
 import errno
 import json
 import os

@@ -1,7 +1,5 @@
 """Flows on disk: fixed point within half a step, what cannot be stored is NaN, damage is seen."""
 
-from __future__ import annotations
-
 import shutil
 
 import numpy as np

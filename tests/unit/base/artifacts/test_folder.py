@@ -1,7 +1,5 @@
 """Folder artifacts: published whole, resumed after a kill, checked before they are trusted."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """TAP-Vid's pickles load; a pickle that would run anything is refused before it does."""
 
-from __future__ import annotations
-
 import os
 import pickle
 import pickletools

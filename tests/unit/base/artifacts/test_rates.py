@@ -1,7 +1,5 @@
 """Tracks of videos with a varying frame rate: a keyframe has the position of the frame that a program shows there."""
 
-from __future__ import annotations
-
 import dataclasses
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Matches, tracks and frames on disk: what is written is read back; what is damaged is refused in one sentence."""
 
-from __future__ import annotations
-
 import csv
 import dataclasses
 import io

@@ -1,7 +1,5 @@
 """Progress lines: at most one a minute, with an estimate that leaves out what was found finished."""
 
-from __future__ import annotations
-
 import logging
 
 import pytest

@@ -1,7 +1,5 @@
 """Instance norm against torch's own, forward and backward."""
 
-from __future__ import annotations
-
 import pytest
 import torch
 import torch.nn.functional as F

@@ -1,7 +1,5 @@
 """RAFT's encoders against torchvision's, for both networks."""
 
-from __future__ import annotations
-
 import pytest
 import torch
 from torch import nn

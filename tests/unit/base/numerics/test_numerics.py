@@ -1,7 +1,5 @@
 """1x1 convolutions as matrix products: the same function."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import threading

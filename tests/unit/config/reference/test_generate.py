@@ -1,7 +1,5 @@
 """The default file, the schema and the reference say what the models say."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

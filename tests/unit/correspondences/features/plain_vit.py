@@ -4,8 +4,6 @@ Independent of timm and of the package: heads and tokens are looped over or resh
 positions is resized by summing the cubic kernel's taps one after the other.
 """
 
-from __future__ import annotations
-
 import math
 import zlib
 

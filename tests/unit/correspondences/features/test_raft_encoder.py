@@ -1,7 +1,5 @@
 """Feature maps: those of the published encoder, covering the frame, of length 1."""
 
-from __future__ import annotations
-
 import json
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Feature maps of a long video, made by several jobs and joined."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

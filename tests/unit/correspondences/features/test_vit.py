@@ -1,7 +1,5 @@
 """DINO and DINOv2: the arithmetic of the papers, sizes and colours of the published code, cells that tile the frame."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 import pytest

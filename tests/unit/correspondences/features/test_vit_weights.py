@@ -1,7 +1,5 @@
 """Weight files of DINO and DINOv2: published structure, both layouts, the table of positions, refusals."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

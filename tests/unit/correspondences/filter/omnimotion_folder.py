@@ -3,8 +3,6 @@
 Written from the published description, in float64 and with Pillow, without a line of the package.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Cosines of features at points: both ways of computing them against the plain sampling in float64."""
 
-from __future__ import annotations
-
 import pytest
 import torch
 

@@ -1,7 +1,5 @@
 """Chaining against plain loops in float64, and in worlds whose right answer is known."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """The filter on worlds with known answers, and against loops."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 import torch

@@ -1,7 +1,5 @@
 """``everypoint convert-omnimotion``: every match of the old folder arrives, for whatever names and kinds of masks."""
 
-from __future__ import annotations
-
 import logging
 import shutil
 from pathlib import Path

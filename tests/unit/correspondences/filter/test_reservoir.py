@@ -1,7 +1,5 @@
 """The reservoir stands for all valid pixels: chi-square tests of what a sampler over its rows draws."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 import torch

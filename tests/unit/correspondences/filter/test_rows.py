@@ -1,7 +1,5 @@
 """Rows of sparse sources as tables, tables joined, and rows refused by appearance."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

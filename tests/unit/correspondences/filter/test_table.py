@@ -1,7 +1,5 @@
 """From flows to the table: rows that are right, statistics that add up, the same result in any order and place."""
 
-from __future__ import annotations
-
 import json
 
 import numpy as np

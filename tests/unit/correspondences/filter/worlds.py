@@ -1,7 +1,5 @@
 """Flows whose right answers are known: translations, a moving square, and the filter as plain loops."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The most memory that tensors take together while something runs."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from torch import Tensor

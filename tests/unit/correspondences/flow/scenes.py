@@ -1,7 +1,5 @@
 """Textured frames with a known motion."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 

@@ -1,7 +1,5 @@
 """The back-ends behind the protocol: known motions, sizes, repeatability, bounded cache."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from unittest.mock import Mock

@@ -1,7 +1,5 @@
 """Flows computed when they are read: the same values however they are asked for, whatever the memory holds."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 import pytest

@@ -1,7 +1,5 @@
 """Pair plans by enumeration, parts by their properties."""
 
-from __future__ import annotations
-
 import pytest
 
 from everypoint.config.flow import count_pairs

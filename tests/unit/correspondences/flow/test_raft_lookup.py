@@ -1,7 +1,5 @@
 """The look-up of correlations: held, tiled and gathered levels against a plain float64 loop."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 import torch

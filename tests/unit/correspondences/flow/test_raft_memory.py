@@ -1,7 +1,5 @@
 """RAFT on a device whose memory ends: fewer pairs a call, equal flows, and one sentence where nothing fits."""
 
-from __future__ import annotations
-
 import weakref
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The network against reference vectors and torchvision's own forward, with every look-up, precision and step."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 import torch

@@ -1,7 +1,5 @@
 """Weight files of either layout are read whole or refused in one sentence."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

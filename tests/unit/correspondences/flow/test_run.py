@@ -1,7 +1,5 @@
 """The flow stage: parts add up to the whole, a killed run goes on where it stopped, progress is said."""
 
-from __future__ import annotations
-
 import logging
 import threading
 

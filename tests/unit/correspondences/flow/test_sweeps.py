@@ -1,7 +1,5 @@
 """Calls over several sources: every pair once, chains in order, calls as full as the chains allow."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

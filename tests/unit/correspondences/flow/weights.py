@@ -1,7 +1,5 @@
 """Weights for tests: formula-made ones under the authors' keys, and the published ones where they are cached."""
 
-from __future__ import annotations
-
 import functools
 import zlib
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Videos whose motion is known and that the fake CoTracker follows exactly: red and green are linear in x, y."""
 
-from __future__ import annotations
-
 import numpy as np
 
 

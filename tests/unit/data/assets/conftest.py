@@ -1,7 +1,5 @@
 """A file server on the loopback interface that can misbehave, and a separate cache for every test."""
 
-from __future__ import annotations
-
 import hashlib
 import http.server
 import random

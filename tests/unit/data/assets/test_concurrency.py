@@ -1,7 +1,5 @@
 """Several processes fetch the same asset at once, and processes are killed during a download."""
 
-from __future__ import annotations
-
 import fcntl
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Data sets by name, from a local server that holds small archives of the official form."""
 
-from __future__ import annotations
-
 import io
 import pickle
 import zipfile

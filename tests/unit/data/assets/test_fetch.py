@@ -1,7 +1,5 @@
 """Downloads: the right bytes are published whole, and anything else is refused with the expected and actual hash."""
 
-from __future__ import annotations
-
 import logging
 import os
 import stat

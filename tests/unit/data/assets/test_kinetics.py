@@ -1,7 +1,5 @@
 """Kinetics: the official table and a folder of clips become annotated videos."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Files out of wheels: a local folder of packages stands for the registry; the client is the real one."""
 
-from __future__ import annotations
-
 import io
 import sys
 import tarfile

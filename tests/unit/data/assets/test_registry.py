@@ -1,7 +1,5 @@
 """The registry: entries that are complete and safe, names that are found or suggested."""
 
-from __future__ import annotations
-
 import collections
 import re
 from pathlib import Path

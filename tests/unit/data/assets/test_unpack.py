@@ -1,7 +1,5 @@
 """Archives of data sets: what is unpacked, and what is refused before anything is written."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import stat

@@ -1,7 +1,5 @@
 """Labels of other programs, units and frame numbers: each file gives the places that its program means."""
 
-from __future__ import annotations
-
 import dataclasses
 
 import cv2

@@ -1,7 +1,5 @@
 """The file of queries and corrections beside a video: read, changed, and read again."""
 
-from __future__ import annotations
-
 import dataclasses
 import logging
 

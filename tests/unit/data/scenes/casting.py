@@ -1,7 +1,5 @@
 """Ground truth once more, by casting rays in world space: no homographies, one point at a time."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from everypoint.data.scenes.scene import Scene

@@ -1,7 +1,5 @@
 """The rendered data set in HT21's layout: boxes lie where the heads are seen."""
 
-from __future__ import annotations
-
 import functools
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The rendered data set in PointOdyssey's layout says of itself what its pictures show."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 import pytest

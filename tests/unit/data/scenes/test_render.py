@@ -1,7 +1,5 @@
 """Pictures: area-correct, deterministic, trackable."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 import pytest

@@ -1,7 +1,5 @@
 """Exact tracks, visibility and flow against rays cast in world space, and against the pictures themselves."""
 
-from __future__ import annotations
-
 import functools
 from dataclasses import replace
 

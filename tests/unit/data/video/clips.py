@@ -1,7 +1,5 @@
 """Tiny clips made with ffmpeg, and frames whose every pixel is known."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Files that try to make the reader do something else."""
 
-from __future__ import annotations
-
 import collections
 import os
 import struct

@@ -1,7 +1,5 @@
 """Every kind of video file that people bring, by what ffmpeg says about its streams."""
 
-from __future__ import annotations
-
 import subprocess
 
 import cv2

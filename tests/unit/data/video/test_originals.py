@@ -1,7 +1,5 @@
 """Frames that are read again at their own size have the luma of those that reading without shrinking gives."""
 
-from __future__ import annotations
-
 import subprocess
 
 import numpy as np

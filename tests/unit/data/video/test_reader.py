@@ -1,7 +1,5 @@
 """Frames read where people look: the same pixels, numbers and times as when the whole video is read."""
 
-from __future__ import annotations
-
 import dataclasses
 import subprocess
 import sys

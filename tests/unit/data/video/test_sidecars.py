@@ -1,7 +1,5 @@
 """Ground truth and masks beside a video."""
 
-from __future__ import annotations
-
 import dataclasses
 
 import cv2

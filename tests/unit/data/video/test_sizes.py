@@ -1,7 +1,5 @@
 """How large videos are by their headers: of every kind of entry, as decoded, remembered, and never a reason to stop."""
 
-from __future__ import annotations
-
 import os
 import pickle
 

@@ -1,7 +1,5 @@
 """A server for the page whose tracks are known and become final when a test says so."""
 
-from __future__ import annotations
-
 import threading
 from typing import Any
 

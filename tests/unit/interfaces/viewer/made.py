@@ -1,7 +1,5 @@
 """Results and a video to open, and a tracker that costs nothing."""
 
-from __future__ import annotations
-
 import functools
 import io
 import logging

@@ -1,7 +1,5 @@
 """``everypoint view`` as a command."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

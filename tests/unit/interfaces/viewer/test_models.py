@@ -1,7 +1,5 @@
 """A click under a model's name is answered by that model, and its pseudo-depth is a layer."""
 
-from __future__ import annotations
-
 import re
 import shutil
 

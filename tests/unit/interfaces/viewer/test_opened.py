@@ -1,7 +1,5 @@
 """A video held open for the page, with the real tracker."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 import pytest

@@ -1,7 +1,5 @@
 """The page in a real browser: click, step, drag, undo, export, save, and find it all again."""
 
-from __future__ import annotations
-
 import contextlib
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The page with its real server: a draft at once, exact tracks later, and everything there when it is opened again."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import math

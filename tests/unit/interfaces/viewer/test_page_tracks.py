@@ -1,7 +1,5 @@
 """The page in a real browser, with a server whose tracks are known: drafts, final tracks, edits of points."""
 
-from __future__ import annotations
-
 import contextlib
 
 import pytest

@@ -1,7 +1,5 @@
 """``everypoint view --preset``: the Lucas-Kanade plug-in of docs/plugins.md tracks the clicks."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import os

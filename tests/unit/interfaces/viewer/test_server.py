@@ -1,7 +1,5 @@
 """The server: what it shows, what it writes, and whom it refuses."""
 
-from __future__ import annotations
-
 import base64
 import io
 import os

@@ -5,8 +5,6 @@ camera's centre is the middle of the frame, depth terms leave out points that ar
 points are of one pair. Compare in float64: in float32 the published tails lose 1e-3 of the scene's half-width.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Small models of CaDeX++ with weights far from their initial values."""
 
-from __future__ import annotations
-
 import torch
 from torch import Tensor
 

@@ -13,8 +13,6 @@ no line with the package, which never imports it. Per step, for B pairs of P poi
 Source: Song et al., Track Everything Everywhere Fast and Robustly, ECCV 2024.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The bijection: exact both ways, whatever the weights; its time half; its order of coordinates."""
 
-from __future__ import annotations
-
 import pytest
 import torch
 import torch.nn.functional as F

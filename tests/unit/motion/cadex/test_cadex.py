@@ -1,7 +1,5 @@
 """CaDeX++'s model: depth cells, scene box, transport against its parts, read-out, its file, any size and length."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

@@ -1,7 +1,5 @@
 """CaDeX++'s bijection: its size, exact both ways whatever the weights, consistent over any number of frames."""
 
-from __future__ import annotations
-
 import pytest
 import torch
 

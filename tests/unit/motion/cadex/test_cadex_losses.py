@@ -1,7 +1,5 @@
 """CaDeX++'s loss terms against loops in float64, and what they leave out."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

@@ -1,7 +1,5 @@
 """Draws of CaDeX++'s sampler: frequencies against the formulas, growth from the middle, long-range rows."""
 
-from __future__ import annotations
-
 import dataclasses
 import math
 

@@ -1,7 +1,5 @@
 """Training of CaDeX++: terms are the losses, the error falls, resumed equals uninterrupted, bad values stop it."""
 
-from __future__ import annotations
-
 import dataclasses
 import functools
 import json

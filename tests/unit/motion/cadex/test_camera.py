@@ -1,7 +1,5 @@
 """The camera: known numbers, exact round trips, points that cannot be seen; the scene box."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

@@ -1,7 +1,5 @@
 """The compiled chain against the plain bijection: forward, every gradient, in parts, and with bad values."""
 
-from __future__ import annotations
-
 import pytest
 import torch
 

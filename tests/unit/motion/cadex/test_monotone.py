@@ -1,7 +1,5 @@
 """The coupling: exact inverses in float32 and float64, shape of the function, gradients."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

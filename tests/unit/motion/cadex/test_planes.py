@@ -1,7 +1,5 @@
 """Look-up tables: the fast path against grid_sample, an independent loop and numerical gradients."""
 
-from __future__ import annotations
-
 import pytest
 import torch
 import torch.nn.functional as F

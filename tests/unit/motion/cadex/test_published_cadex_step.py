@@ -1,7 +1,5 @@
 """A whole step of CaDeX++ against a literal transcription of the published one: losses and gradients, in float64."""
 
-from __future__ import annotations
-
 import pytest
 import torch
 

@@ -1,7 +1,5 @@
 """Linear layers through oneDNN against plain torch: values, gradients, odd layouts, any number of threads."""
 
-from __future__ import annotations
-
 import pytest
 import torch
 

@@ -1,7 +1,5 @@
 """Our OmniMotion step and the published one, with equal weights and batch: how far losses and gradients differ."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

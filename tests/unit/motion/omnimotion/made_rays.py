@@ -1,7 +1,5 @@
 """Small models of rays: with weights far from their initial values, and ones built by hand whose answers are known."""
 
-from __future__ import annotations
-
 import torch
 from torch import Tensor, nn
 

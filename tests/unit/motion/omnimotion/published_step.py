@@ -14,8 +14,6 @@ themselves would only make it slower.
 Source: Wang et al., Tracking Everything Everywhere All at Once, ICCV 2023; filters: Fathony et al., ICLR 2021.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Mapping

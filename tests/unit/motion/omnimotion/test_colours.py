@@ -1,7 +1,5 @@
 """Colours at points against a loop over the four neighbours."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

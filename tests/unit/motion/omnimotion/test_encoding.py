@@ -1,7 +1,5 @@
 """The periodic encoding against a loop, and its widths."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

@@ -1,7 +1,5 @@
 """The canonical field: its network and what it sees."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

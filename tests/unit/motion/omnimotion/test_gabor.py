@@ -1,7 +1,5 @@
 """GaborNet: a float64 loop, the published numbers of parameters, the distributions of the initial values."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

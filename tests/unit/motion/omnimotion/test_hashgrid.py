@@ -1,7 +1,5 @@
 """The hash grid against a float64 loop over corners, and its sizes."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from unittest import mock

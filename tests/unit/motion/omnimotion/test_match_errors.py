@@ -1,7 +1,5 @@
 """Draws by accumulated error: running means, weights, when they begin, and the state that a checkpoint holds."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 import torch

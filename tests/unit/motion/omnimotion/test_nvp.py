@@ -1,7 +1,5 @@
 """OmniMotion's bijection: the published map, exact round trips whatever the weights, codes that can be frozen."""
 
-from __future__ import annotations
-
 import copy
 import io
 

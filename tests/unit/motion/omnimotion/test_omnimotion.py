@@ -1,7 +1,5 @@
 """OmniMotion's model: tracing rays against loops, occlusion of hand-built scenes, gradients, its file."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

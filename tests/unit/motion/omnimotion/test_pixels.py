@@ -1,7 +1,5 @@
 """The model of one depth a pixel: look-ups, transport, its start from a prior, gradients, its file."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 import torch

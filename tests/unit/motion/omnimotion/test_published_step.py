@@ -1,7 +1,5 @@
 """A whole step of OmniMotion's model against a literal transcription of the published one: losses and gradients."""
 
-from __future__ import annotations
-
 import pytest
 import torch
 

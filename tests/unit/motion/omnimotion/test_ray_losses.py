@@ -3,8 +3,6 @@
 The loops work on scalars with autograd, so that a gradient is the loop's own derivative.
 """
 
-from __future__ import annotations
-
 import itertools
 
 import pytest

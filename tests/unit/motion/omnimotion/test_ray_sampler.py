@@ -1,7 +1,5 @@
 """OmniMotion's sampler: frames, pairs, matches and weights against the specified formulas; no waiting."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Training of OmniMotion's models: terms are the losses, errors fall, resumed equals uninterrupted, codes freeze."""
 
-from __future__ import annotations
-
 import copy
 import functools
 

@@ -1,7 +1,5 @@
 """Coordinates, samples and compositing of rays, against loops in float64."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Small motion models with weights far from their initial values."""
 
-from __future__ import annotations
-
 import numpy as np
 import torch
 import torch.nn.functional as F

@@ -1,7 +1,5 @@
 """The motion model: camera maps, transport between frames, its file."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 import torch

@@ -1,7 +1,5 @@
 """Matches with known answers, and small trainers on them."""
 
-from __future__ import annotations
-
 import dataclasses
 import functools
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Small tables of pairs for OmniMotion's sampler, and its specified weights in loops."""
 
-from __future__ import annotations
-
 import dataclasses
 
 import numpy as np

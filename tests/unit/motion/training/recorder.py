@@ -4,8 +4,6 @@ As a graph it knows nothing of Python: a replay runs the operators that were not
 and writes each result to where it was first. Recording leaves no trace in what lay there before: it computes nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Our Adam is torch's, bit for bit, and brings no compiler along."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -4,8 +4,6 @@ What a graph would freeze (a number of Python's, a tensor that was replaced by a
 too; so equal bits over a whole run say that nothing of a step is left to the host. tests/gpu has CUDA's graphs.
 """
 
-from __future__ import annotations
-
 import itertools
 import logging
 from collections.abc import Callable

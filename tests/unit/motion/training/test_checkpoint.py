@@ -1,7 +1,5 @@
 """Checkpoints: damaged, foreign, killed in the middle."""
 
-from __future__ import annotations
-
 import logging
 import os
 import signal

@@ -1,7 +1,5 @@
 """Draws by integer weights at their edges, streams of random numbers, held-out rows."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

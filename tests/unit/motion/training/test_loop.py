@@ -1,7 +1,5 @@
 """The training loop: resuming, signals, divergence, and no waiting for the device."""
 
-from __future__ import annotations
-
 import copy
 import signal
 from collections.abc import Callable

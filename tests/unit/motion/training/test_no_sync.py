@@ -6,8 +6,6 @@ that refresh the tables of error-weighted draws and those that sweep, the first 
 the codes are frozen; left out is what comes before step 0. What a CUDA driver does inside is not seen.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Pictures for TensorBoard: what they show, and that they keep their share of the time."""
 
-from __future__ import annotations
-
 import time
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The published schedules at the published steps, and what stretches them."""
 
-from __future__ import annotations
-
 import pytest
 
 from everypoint.config.models import CadexLosses, FieldLosses

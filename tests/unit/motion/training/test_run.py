@@ -1,7 +1,5 @@
 """From a matches table with exact flows to a model file: accuracy, resume, what can go wrong."""
 
-from __future__ import annotations
-
 import signal
 from pathlib import Path
 

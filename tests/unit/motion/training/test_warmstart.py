@@ -1,7 +1,5 @@
 """The warm start: camera motion out of matches with outliers, depth out of motion."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

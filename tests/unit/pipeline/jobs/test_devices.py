@@ -1,7 +1,5 @@
 """GPUs of one machine, by stand-ins: each job has its own, one that dies frees it, schedulers are left alone."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

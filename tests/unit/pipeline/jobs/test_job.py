@@ -1,7 +1,5 @@
 """What a job does when its stage succeeds, fails as it may, or fails as it must not."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import fcntl

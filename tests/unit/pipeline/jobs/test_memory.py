@@ -1,7 +1,5 @@
 """Errors that mean that memory ran out are known as such, and the cure names options that exist."""
 
-from __future__ import annotations
-
 import errno
 import os
 import re

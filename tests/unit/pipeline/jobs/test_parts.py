@@ -1,7 +1,5 @@
 """Shards: names, and parts that add up to the whole."""
 
-from __future__ import annotations
-
 import pytest
 
 from everypoint.pipeline.jobs.parts import part_of, part_range

@@ -1,7 +1,5 @@
 """What a job does when SLURM tells it to stop; ``scontrol`` is a script that notes what it is asked."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -1,7 +1,5 @@
 """The real plug-in's executor with our corrections, against scripted commands of SLURM and a simulated clock."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

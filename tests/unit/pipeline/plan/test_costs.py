@@ -1,7 +1,5 @@
 """What jobs cost: near what was measured, growing with the work, and more at every try."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 import torch

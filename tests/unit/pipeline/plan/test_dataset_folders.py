@@ -1,7 +1,5 @@
 """Plans and shards of the field's data sets."""
 
-from __future__ import annotations
-
 import tracemalloc
 from pathlib import Path
 

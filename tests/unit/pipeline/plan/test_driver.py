@@ -1,7 +1,5 @@
 """Before the plan: which configuration is read, how its failures end, and that a run is alone in its folder."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Plans of motion models: what long tracks are made from, and what people are told."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import cv2

@@ -1,7 +1,5 @@
 """What the Snakefile asks: videos, their options, and which file comes from which."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Data sets with their real layout and size are planned and read, one frame at a time."""
 
-from __future__ import annotations
-
 import functools
 import os
 import pickle

@@ -1,7 +1,5 @@
 """What jobs request from a cluster: one table of every rule, preset and device, at sites of several kinds."""
 
-from __future__ import annotations
-
 import inspect
 import itertools
 import subprocess

@@ -1,7 +1,5 @@
 """Which stages run again when one key changes. Those whose results get another key."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

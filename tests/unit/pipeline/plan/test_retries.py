@@ -1,7 +1,5 @@
 """Which failures of a job are tried again, and what is left of each try."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 from types import SimpleNamespace

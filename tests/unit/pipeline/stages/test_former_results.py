@@ -1,7 +1,5 @@
 """What an earlier release has written opens, and means the same."""
 
-from __future__ import annotations
-
 import runpy
 
 import numpy as np

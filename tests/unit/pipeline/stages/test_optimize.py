@@ -1,7 +1,5 @@
 """Stage optimize: the same model whatever the number of threads that torch had."""
 
-from __future__ import annotations
-
 import pytest
 import torch
 

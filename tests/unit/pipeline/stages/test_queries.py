@@ -1,7 +1,5 @@
 """Which points are tracked: grids by hand, masks, files, ground truth."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 import pytest

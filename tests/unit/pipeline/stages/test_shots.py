@@ -1,7 +1,5 @@
 """Shots are the frames between cuts."""
 
-from __future__ import annotations
-
 import pytest
 
 from everypoint.base.artifacts import atomic

@@ -1,7 +1,5 @@
 """A data set in PointOdyssey's layout that costs nothing to make: a sheet of noise slides behind the camera."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import cv2

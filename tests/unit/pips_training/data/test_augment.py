@@ -1,7 +1,5 @@
 """One draw of colours for a whole clip, by seed alone."""
 
-from __future__ import annotations
-
 import random
 import sys
 

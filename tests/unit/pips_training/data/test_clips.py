@@ -1,7 +1,5 @@
 """Exported clips: written the same everywhere, read as they are, and refused when they do not fit."""
 
-from __future__ import annotations
-
 import os
 
 import cv2

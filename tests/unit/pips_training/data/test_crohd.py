@@ -1,7 +1,5 @@
 """CroHD's reader, against the rules on rows written by hand."""
 
-from __future__ import annotations
-
 import functools
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Export of clips: the index, reasons of failures, kills and resumption, defects of old."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import subprocess

@@ -1,7 +1,5 @@
 """PointOdyssey's readers: both layouts, what may be missing, the rules of the full-length test, fine-tuning samples."""
 
-from __future__ import annotations
-
 import copy
 
 import numpy as np

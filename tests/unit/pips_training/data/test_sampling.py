@@ -1,7 +1,5 @@
 """Which tracks are kept, against the rules written out by hand."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """Every transform keeps points on their texture: dots painted at known places are found where the points say."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 import pytest

@@ -1,7 +1,5 @@
 """Depth from a user's folder: which files count, which frame each is, what they hold, and what is refused."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import cv2

@@ -1,7 +1,5 @@
 """Depth networks: the published layout of weights, the published input, what is made of the output; random weights."""
 
-from __future__ import annotations
-
 import re
 import sys
 

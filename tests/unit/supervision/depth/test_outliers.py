@@ -1,7 +1,5 @@
 """The outlier mask: the cloud by hand, the removal against a plain loop, and scenes whose outliers are known."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The depth stage: what is written is positive and checked, what was no depth is masked and filled."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Small videos for the tests of depth."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

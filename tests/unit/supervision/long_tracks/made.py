@@ -1,7 +1,5 @@
 """Exact long tracks of flat things that slide over each other, and small models of them."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 

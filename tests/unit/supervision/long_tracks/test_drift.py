@@ -1,7 +1,5 @@
 """Steps onto an occluder: found by looks, which flows that agree with themselves do not betray."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 from scipy.ndimage import gaussian_filter

@@ -1,7 +1,5 @@
 """Every kind of model learns from long tracks; the fast forms agree with the plain ones."""
 
-from __future__ import annotations
-
 import copy
 
 import numpy as np

@@ -1,7 +1,5 @@
 """A still picture with twins, whose long flows exchange the two."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

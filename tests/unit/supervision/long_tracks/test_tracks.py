@@ -1,7 +1,5 @@
 """Long tracks against the truth: from flows, from their neighbours, from files; and the camera and depth they give."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The eight rules of long-range matches in float64, one cell and one match at a time: what the source must equal."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 

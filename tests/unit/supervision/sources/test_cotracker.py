@@ -1,7 +1,5 @@
 """CoTracker as a source, by a fake of it: rows along known motion, what is left out, the cycle check, caps."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

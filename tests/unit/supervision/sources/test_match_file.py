@@ -1,7 +1,5 @@
 """A table of matches as a sparse source: the rows between the frames in use, in pixels of the working frame."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """Mutual nearest neighbours against the eight rules as plain loops, and each rule by itself."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """Tracks of other programs as a source: layouts, frames, coordinates, visibility, and what is refused."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """From tracks to matches: all of them where there is room, an even draw of bounded size where there is not."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

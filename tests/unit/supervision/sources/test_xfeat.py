@@ -1,7 +1,5 @@
 """XFeat's key points, their places and descriptors, and the matches of whole videos."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 import pytest

@@ -1,7 +1,5 @@
 """The XFeat network against numbers of its authors' program, and its weight file."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 import torch

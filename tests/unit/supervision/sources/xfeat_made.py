@@ -1,7 +1,5 @@
 """XFeat's weights and images for tests: formula-made ones, and the published weights where they are cached."""
 
-from __future__ import annotations
-
 import zlib
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Points on edges and cables, against the geometry that they are drawn from."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

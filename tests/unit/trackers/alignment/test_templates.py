@@ -1,7 +1,5 @@
 """Patches against the exact motion of rendered scenes: thin things, and the last look at the original frames."""
 
-from __future__ import annotations
-
 import functools
 
 import cv2

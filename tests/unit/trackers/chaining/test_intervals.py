@@ -1,7 +1,5 @@
 """walk: at least chain, over occlusions, with the evidence of appearance."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 from scipy.ndimage import map_coordinates

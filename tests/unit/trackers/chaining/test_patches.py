@@ -1,7 +1,5 @@
 """Patches of the frames, their differences and their contrast."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 from scipy.ndimage import map_coordinates

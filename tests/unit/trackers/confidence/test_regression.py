@@ -1,7 +1,5 @@
 """Confidence and error of ``quick`` against the truth of a scene that their weights were not fitted to."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 from scipy.special import expit

@@ -1,7 +1,5 @@
 """Smaller copies of frames, and the memory that they take."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 

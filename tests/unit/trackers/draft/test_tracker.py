@@ -1,7 +1,5 @@
 """The tracker ``draft`` on rendered scenes, whose truth is exact, and what a page that shows its tracks relies on."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

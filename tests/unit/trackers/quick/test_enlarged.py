@@ -1,7 +1,5 @@
 """Small frames are enlarged before points are followed through them."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

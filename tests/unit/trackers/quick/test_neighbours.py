@@ -1,7 +1,5 @@
 """A rider passes behind a tree. Most companions stay on the tree; the truth is the rider's affine motion."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

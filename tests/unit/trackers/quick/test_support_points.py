@@ -1,7 +1,5 @@
 """Companions: where their motion puts hidden points, and what they may not do."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import numpy as np

@@ -3,8 +3,6 @@
 A stand-in knows the exact motion of rendered scenes, but adds noise to it and is often wrong about visibility.
 """
 
-from __future__ import annotations
-
 import functools
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Formula-made weights of AllTracker: the ones under which the reference vectors were made."""
 
-from __future__ import annotations
-
 import functools
 import zlib
 from pathlib import Path

@@ -4,8 +4,6 @@ Maps are [S, C, h, w]. All frames of a window are worked on at once, with the co
 levels, and every iteration upsamples its result. Never imported by the package.
 """
 
-from __future__ import annotations
-
 import torch
 import torch.nn.functional as F
 from torch import Tensor

@@ -1,7 +1,5 @@
 """AllTracker against the reference vectors, which formula-made weights gave on the published code in float64."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 import torch

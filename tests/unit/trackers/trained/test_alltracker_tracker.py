@@ -1,7 +1,5 @@
 """AllTracker as a tracker: queries of any frame, both directions of time, resized frames, visibility."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 import torch

@@ -1,7 +1,5 @@
 """The real CoTracker, where somebody has installed it: with random weights it gives what its own predictor gives."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

@@ -1,7 +1,5 @@
 """CoTracker behind its interface, by a fake of it: coordinates, passes, chunks, scores, and what can go wrong."""
 
-from __future__ import annotations
-
 import pickle
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """CoTracker as a tracker of its own, by a fake of it."""
 
-from __future__ import annotations
-
 import sys
 
 import numpy as np

@@ -1,7 +1,5 @@
 """PIPs++ as a tracker: which frames a query is tracked through, coordinates, visibility."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

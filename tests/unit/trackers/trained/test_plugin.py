@@ -1,7 +1,5 @@
 """Trackers of other packages, with a function that measures the motion of a blob in the frames that it is given."""
 
-from __future__ import annotations
-
 import sys
 from types import ModuleType
 

@@ -1,7 +1,5 @@
 """Decides for all kinds of containers which members become clips, which fail, and which are left out with a notice."""
 
-from __future__ import annotations
-
 import collections
 import fnmatch
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """What the readers of all containers share."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple

@@ -8,8 +8,6 @@ LIBERO's frames are flipped only on request, so that positions match the user's 
 exchanged: other recorders have copied the layout of Mobile ALOHA, and may store either order.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import math

@@ -4,8 +4,6 @@ Version 2 has one video per clip. Version 3 appends episodes to shared videos, a
 another episode. In both, a camera of the dtype ``image`` has its pictures in the Parquet files of the actions.
 """
 
-from __future__ import annotations
-
 import functools
 import json
 import os

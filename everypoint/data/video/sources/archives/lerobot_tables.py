@@ -1,7 +1,5 @@
 """Reads the tables of a LeRobot data set: its episodes and tasks, and the data files with one row per frame."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Iterable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """The interface of all containers: recognise one, list its clips, and open one of them."""
 
-from __future__ import annotations
-
 import functools
 import logging
 import os

@@ -3,8 +3,6 @@
 Nothing is unpacked, so the name of a member is never used as a path: ffmpeg reads a range of the tar file's bytes.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import posixpath

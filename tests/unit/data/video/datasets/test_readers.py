@@ -1,7 +1,5 @@
 """Which clips the folder of a data set has, and which of their labels are known."""
 
-from __future__ import annotations
-
 import shutil
 
 import numpy as np

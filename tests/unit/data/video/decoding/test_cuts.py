@@ -1,7 +1,5 @@
 """The cut detector on real shots, and on everything that only looks like a cut."""
 
-from __future__ import annotations
-
 import itertools
 
 import cv2

@@ -1,7 +1,5 @@
 """Frames of video files: exact where the codec is, upright, timed, and honest about damage."""
 
-from __future__ import annotations
-
 import struct
 
 import cv2

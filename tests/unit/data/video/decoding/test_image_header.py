@@ -1,7 +1,5 @@
 """Sizes from headers agree with those that decoders find."""
 
-from __future__ import annotations
-
 import io
 
 import cv2

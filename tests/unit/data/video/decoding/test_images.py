@@ -1,7 +1,5 @@
 """Still images: every depth and channel count, one size, and the resize that all frames get."""
 
-from __future__ import annotations
-
 import io
 import struct
 import zlib

@@ -1,7 +1,5 @@
 """TIFF files with many pages: each is a video, and any page can be read by itself."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 import pytest

@@ -1,7 +1,5 @@
 """Files beside a video belong to it however people spell their names, and never to another video."""
 
-from __future__ import annotations
-
 import pytest
 
 from everypoint.data.video.sources.beside import Beside

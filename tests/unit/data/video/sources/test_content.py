@@ -1,7 +1,5 @@
 """What identifies a user's files between runs: their content, whatever their times say."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import time

@@ -1,7 +1,5 @@
 """What counts as a video, what it is called, and what is refused."""
 
-from __future__ import annotations
-
 import logging
 import os
 import pickle

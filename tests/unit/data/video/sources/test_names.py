@@ -1,7 +1,5 @@
 """Names that results lie under stay when other videos come and go."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

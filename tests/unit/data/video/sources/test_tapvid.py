@@ -1,7 +1,5 @@
 """Frames and ground truth out of TAP-Vid pickles."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import pickle

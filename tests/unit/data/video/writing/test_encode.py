@@ -1,7 +1,5 @@
 """Videos that play everywhere, written whole or not at all."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import struct

@@ -1,7 +1,5 @@
 """What ``everypoint run`` hands to the workflow, and how it ends."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A command and all that it started end together, whatever ends them."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

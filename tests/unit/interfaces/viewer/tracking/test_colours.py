@@ -1,7 +1,5 @@
 """Colours of dense motion: they move with the pixels, hidden ones vanish, and stretched surfaces have no holes."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 

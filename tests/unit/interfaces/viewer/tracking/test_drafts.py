@@ -1,7 +1,5 @@
 """Drafts of points with corrections, and of videos whose frames come late."""
 
-from __future__ import annotations
-
 import threading
 from concurrent.futures import ThreadPoolExecutor
 

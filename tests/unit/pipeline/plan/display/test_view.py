@@ -1,7 +1,5 @@
 """What people see of a run, from the events of a real one with two good videos and a broken one."""
 
-from __future__ import annotations
-
 import io
 import itertools
 from pathlib import Path

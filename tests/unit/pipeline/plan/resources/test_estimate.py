@@ -1,7 +1,5 @@
 """The estimate of a run: its jobs are the workflow's own, and its table stays short."""
 
-from __future__ import annotations
-
 import json
 
 import cv2

@@ -1,7 +1,5 @@
 """Into how many jobs the work on a video is split, and what they request."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import cv2

@@ -1,7 +1,5 @@
 """Clips for tests of the training: textures that slide, and points on them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

@@ -6,8 +6,6 @@ Whole correlation volumes at four levels for each of three templates, grid sampl
 the package.
 """
 
-from __future__ import annotations
-
 import torch
 import torch.nn.functional as F
 from torch import Tensor, nn

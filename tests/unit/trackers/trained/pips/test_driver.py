@@ -1,7 +1,5 @@
 """The driver of long videos, with a network that is a formula: windows, carried templates, frames asked for."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 import torch

@@ -1,7 +1,5 @@
 """The network against the reference vectors, which formula-made weights gave on the published code."""
 
-from __future__ import annotations
-
 import copy
 
 import numpy as np

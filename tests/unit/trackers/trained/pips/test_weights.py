@@ -1,7 +1,5 @@
 """Checkpoints in every layout that is met, and files that do not fit."""
 
-from __future__ import annotations
-
 import pytest
 import torch
 
