@@ -234,9 +234,9 @@ class RayField(_InBox):
     """OmniMotion: rays through a canonical field of colour and density."""
 
     kind: Literal["field"] = "field"
-    implementation: ClassVar[str] = "everypoint.motion.omnimotion.model"
+    implementation: ClassVar[str] = "everypoint.motion.omnimotion.variants.model"
     match_training: ClassVar[str] = "everypoint.motion.omnimotion.training"
-    track_training: ClassVar[str] = "everypoint.motion.omnimotion.on_tracks"
+    track_training: ClassVar[str] = "everypoint.motion.omnimotion.variants.on_tracks"
     has_rays: ClassVar[bool] = True
 
     field: FieldOptions = FieldOptions()
@@ -258,7 +258,7 @@ class Pixels(_InBox):
     """OmniMotion's bijection with one optimisable depth per pixel instead of a field."""
 
     kind: Literal["pixels"] = "pixels"
-    implementation: ClassVar[str] = "everypoint.motion.omnimotion.depth_variant"
+    implementation: ClassVar[str] = "everypoint.motion.omnimotion.variants.depth_maps"
     match_training: ClassVar[str] = implementation
     uses_prior: ClassVar[bool] = True
 
@@ -317,7 +317,7 @@ class Cadex(_OnPlanes):
     """CaDeX++: couplings on feature planes and a depth map that starts from a prior."""
 
     kind: Literal["cadex"] = "cadex"
-    implementation: ClassVar[str] = "everypoint.motion.cadex.model"
+    implementation: ClassVar[str] = "everypoint.motion.cadex.variants"
     match_training: ClassVar[str] = "everypoint.motion.cadex.training"
     uses_prior: ClassVar[bool] = True
 

@@ -20,11 +20,11 @@ from everypoint.config.published import DEFAULTS, PublishedOptions
 from everypoint.config.trackers import ImportedPreset
 from everypoint.errors import ConfigError, InputError
 from everypoint.geometry import scale_index
-from everypoint.motion.cadex.published import PublishedCadex
+from everypoint.motion.cadex.checkpoint import ImportedCadex
 from everypoint.motion.inference.readout import model_tracks
-from everypoint.motion.layers.published import Tensors
+from everypoint.motion.layers.checkpoints import Tensors
 from everypoint.motion.model import VideoModel
-from everypoint.motion.omnimotion.published import PublishedPixels, PublishedRays
+from everypoint.motion.omnimotion.checkpoint import converted
 from everypoint.trackers.track_inputs import TrackInputs
 
 FORMAT = 1
@@ -39,10 +39,11 @@ class Checkpoint(NamedTuple):
 
     model: VideoModel
     content: dict[str, Any]
+    options: PublishedOptions
 
     def save(self, path: str | Path) -> None:
         """Write the imported model."""
-        own = {"format": FORMAT, "options": self.model.options.given()}
+        own = {"format": FORMAT, "options": self.options.given()}
         atomic.write_with(path, lambda file: torch.save({**self.content, "everypoint": own}, file))
 
     def require_frames(self, frames: int, video: str) -> None:
@@ -75,7 +76,7 @@ def read_checkpoint(path: Path, given: PublishedOptions, size: tuple[int, int]) 
         raise InputError(what, "its tensors do not fit each other") from error
     except ValueError as error:
         raise InputError(what, str(error)) from error
-    return Checkpoint(model, content)
+    return Checkpoint(model, content, options)
 
 
 def _is_released(content: dict[str, Any]) -> bool:
@@ -113,13 +114,9 @@ def _model(content: dict[str, Any], options: PublishedOptions) -> VideoModel:
         raise ValueError(f"it claims {frames} frames")
     if not all(value.isfinite().all() for value in state.values()):
         raise ValueError("some of its weights are not numbers")
-    kind = (
-        PublishedCadex if "deform_mlp.bound" in tensors else PublishedPixels if "depths" in tensors else PublishedRays
-    )
-    model = kind(tensors, frames, options).requires_grad_(False)
-    model_tracks(
-        model, np.array([[frames - 1, 0, 0]], np.float32), range(1)
-    )  # through every layer, so that misfits show now
+    convert = ImportedCadex if "deform_mlp.bound" in tensors else converted
+    model = convert(tensors, frames, options).requires_grad_(False)
+    model_tracks(model, np.array([[frames - 1, 0, 0]], np.float32), range(1))  # so that misfits of layers show now
     return model
 
 

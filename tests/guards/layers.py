@@ -65,11 +65,15 @@ ORDERS = {
         "clip",
     ),
     "everypoint.motion": (
-        "layers model",
-        "backends inference probes",
+        "layers model training.camera",
+        "training.batches",
+        "cadex.losses cadex.networks omnimotion.losses omnimotion.networks",
+        "cadex.method lattice omnimotion.method",  # so no method imports a back end
+        "backends",
+        "inference probes",
         "windows",
         "files fitted_map training",
-        "fit inference.tracker lattice omnimotion",  # the tracker opens stored models
+        "fit inference.tracker omnimotion",  # the tracker opens stored models
         "cadex",
         "imported planes",
     ),

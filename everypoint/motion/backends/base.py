@@ -1,6 +1,11 @@
-"""The back end that runs a step as it is written."""
+"""The back end that runs a model as it is written."""
 
 import contextlib
+
+from everypoint.motion.layers.couplings import Chain
+from everypoint.motion.omnimotion.networks import GaborNet
+
+COMPOUND = Chain.through, GaborNet.forward  # operations that only call others, and are compiled and checked by those
 
 
 class Backend:
@@ -9,6 +14,10 @@ class Backend:
     def __init__(self, arithmetic: str) -> None:
         self.arithmetic = arithmetic
 
-    def step(self) -> contextlib.AbstractContextManager[None]:
-        """The block in which the losses of one step are computed."""
+    def running(self) -> contextlib.AbstractContextManager[None]:
+        """The block in which a model is used, whatever for."""
         return contextlib.nullcontext()
+
+    def step(self) -> contextlib.AbstractContextManager[None]:
+        """The block in which the losses of one training step are computed."""
+        return self.running()

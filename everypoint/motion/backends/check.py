@@ -13,8 +13,8 @@ import torch
 from torch import Tensor
 from torch.utils._pytree import tree_leaves, tree_map_only
 
-from everypoint.motion.backends.base import Backend
-from everypoint.motion.layers.operations import run_by
+from everypoint.motion.backends.base import COMPOUND, Backend
+from everypoint.motion.layers.operations import plain, run_by
 
 # Rounding flips one rectifier in some thousands, which moves gradients by the root of that share.
 LOSS_TOLERANCE, GRADIENT_TOLERANCE = 0.02, 0.2  # relative
@@ -59,20 +59,23 @@ def deviations(backend: Backend, trial: Trial) -> Deviations:
     gradient_errors = [Deviation("nothing", 0.0)]
 
     def comparing(operation: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
+        if operation in COMPOUND:
+            return plain(operation)(*arguments, **options)
         given, parameters = (arguments, options), trial.parameters
         with backend.step():
             result, found = _with_gradients(operation, tree_map_only(Tensor, _leaf, given), parameters)
         if found:
             widened = tree_map_only(Tensor, lambda tensor: _leaf(tensor.float() if _is_half(tensor) else tensor), given)
-            _, expected = _with_gradients(operation, widened, parameters)
+            with run_by(None):
+                _, expected = _with_gradients(operation, widened, parameters)
             gradient_errors.append(Deviation(operation.__qualname__, max(_errors(found, expected))))
         return tree_map_only(Tensor, _leaf, result)
 
     with run_by(comparing):
         terms = {name: term.detach() for name, term in trial.losses().items()}
-    with torch.no_grad():
-        plain = trial.losses()
-    loss_errors = map(Deviation, plain, _errors([terms[name] for name in plain], list(plain.values())))
+    with torch.no_grad(), run_by(None):
+        true = trial.losses()
+    loss_errors = map(Deviation, true, _errors([terms[name] for name in true], list(true.values())))
     gc.collect()  # a leftover autograd graph would tie the parameters to this stream, and break graph capture
     by_error = attrgetter("error")
     return Deviations(max(loss_errors, key=by_error), max(gradient_errors, key=by_error))

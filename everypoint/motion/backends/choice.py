@@ -1,5 +1,6 @@
-"""Chooses the back end of a fit."""
+"""Chooses the back end of a fit, and that of inference."""
 
+import contextlib
 import logging
 
 import torch
@@ -8,13 +9,21 @@ from everypoint.config.optimize import LONG_FIT_STEPS, OptimizeOptions
 from everypoint.errors import ResourceError, first_line
 from everypoint.motion.backends.base import Backend
 from everypoint.motion.backends.check import Trial, deviations
+from everypoint.motion.backends.cpu.backend import Cpu
 from everypoint.motion.backends.cuda import Cuda
 
 logger = logging.getLogger(__name__)
 
 
-def plain(options: OptimizeOptions, device: torch.device) -> Backend:
-    """The back end that works everywhere."""
+def for_inference(model: torch.nn.Module) -> contextlib.AbstractContextManager[None]:
+    """The block in which a fitted model answers."""
+    return Cpu(training=False).running() if next(model.parameters()).device.type == "cpu" else contextlib.nullcontext()
+
+
+def uncompiled(options: OptimizeOptions, device: torch.device) -> Backend:
+    """The back end for a fit that needs no torch.compile."""
+    if device.type == "cpu":
+        return Cpu(training=True)
     return Backend(options.matmul if device.type == "cuda" else "float32")
 
 
@@ -25,7 +34,7 @@ def choose(options: OptimizeOptions, device: torch.device, trial: Trial) -> Back
     """
     pays = device.type == "cuda" and options.steps >= LONG_FIT_STEPS
     if options.compile == "never" or (options.compile == "auto" and not pays):
-        return plain(options, device)
+        return uncompiled(options, device)
     fast = Cuda(options.matmul, half_precision=options.precision == "auto")
     complaint = _complaint(fast, trial) if device.type == "cuda" else f"it needs CUDA, but the device is {device.type}"
     if complaint is None:
@@ -34,7 +43,7 @@ def choose(options: OptimizeOptions, device: torch.device, trial: Trial) -> Back
     if options.compile == "always":
         raise ResourceError("the compiled step cannot be used", complaint, "set optimize.compile: auto")
     logger.warning("the fit goes on with the slower plain step, since the compiled one cannot be used: %s", complaint)
-    return plain(options, device)
+    return uncompiled(options, device)
 
 
 def _complaint(backend: Backend, trial: Trial) -> str | None:

@@ -5,12 +5,13 @@ in torch's cache on disk.
 """
 
 import functools
-import inspect
 from collections.abc import Callable
 from typing import Any
 
 import torch
 from torch import Tensor
+
+from everypoint.motion.layers.operations import plain
 
 VARIANTS = 64  # of one operation that a process may compile; beyond them, it runs in its plain form
 
@@ -28,4 +29,4 @@ def run_compiled(operation: Callable[..., Any], *arguments: Any, **options: Any)
 
 @functools.cache
 def _compiled(operation: Callable[..., Any]) -> Callable[..., Any]:
-    return torch.compile(inspect.unwrap(operation), dynamic=False)  # only the marked dimension varies
+    return torch.compile(plain(operation), dynamic=False)  # only the marked dimension varies

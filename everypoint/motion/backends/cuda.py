@@ -5,11 +5,11 @@ from collections.abc import Callable
 from typing import Any, override
 
 from everypoint.motion.backends import half
-from everypoint.motion.backends.base import Backend
+from everypoint.motion.backends.base import COMPOUND, Backend
 from everypoint.motion.backends.compiling import run_compiled
 from everypoint.motion.layers.gabor import gabor_filter
 from everypoint.motion.layers.linear import hidden_layer, perceptron
-from everypoint.motion.layers.operations import run_by
+from everypoint.motion.layers.operations import plain, run_by
 
 HALF_FORMS: dict[Callable[..., Any], Callable[..., Any]] = {
     perceptron: half.perceptron,
@@ -30,6 +30,9 @@ class Cuda(Backend):
         return run_by(self._run)
 
     def _run(self, operation: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
-        if operation in self._replacements:
-            return self._replacements[operation](*arguments, **options)
-        return run_compiled(operation, *arguments, **options)
+        if operation in COMPOUND:
+            return plain(operation)(*arguments, **options)
+        with run_by(None):
+            if operation in self._replacements:
+                return self._replacements[operation](*arguments, **options)
+            return run_compiled(operation, *arguments, **options)

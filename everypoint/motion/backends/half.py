@@ -1,7 +1,7 @@
 """The 16-bit forms of the operations in :mod:`everypoint.motion.layers` that make up the hidden layers."""
 
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, override
 
 import torch
 import torch.nn.functional as F
@@ -46,6 +46,7 @@ class _Perceptron(torch.autograd.Function):
     """
 
     @staticmethod
+    @override
     def forward(ctx: Any, x: Tensor, slope: float, *parameters: Tensor) -> Tensor:
         count, inputs = len(parameters) // 2, []
         weights, biases = parameters[:count], parameters[count:]
@@ -53,13 +54,14 @@ class _Perceptron(torch.autograd.Function):
             inputs.append(x)
             dtype = ACTIVATION if number < count else torch.float32
             shared, per_ray = (bias.to(dtype), None) if bias.ndim == 1 else (None, bias)
-            x = linear.plain(x.to(dtype), weight.to(dtype), shared, per_ray, slope if number < count else None)
+            x = linear.dense(x.to(dtype), weight.to(dtype), shared, per_ray, slope if number < count else None)
         ctx.save_for_backward(*inputs, *weights)
         ctx.slope, ctx.is_per_ray = slope, [bias.ndim == 2 for bias in biases]
         return x
 
     @staticmethod
     @once_differentiable
+    @override
     def backward(ctx: Any, grad: Tensor) -> tuple[Tensor | None, ...]:
         count, saved = len(ctx.is_per_ray), [tensor.detach() for tensor in ctx.saved_tensors]
         grad_weights, grad_biases = list[Tensor](), list[Tensor]()

@@ -1,14 +1,11 @@
 """CaDeX++: Song et al., Track Everything Everywhere Fast and Robustly, ECCV 2024 (arXiv 2403.17931).
 
-3.2  local feature grids                        features.Plane, features.FractionGrid, bijection.CadexBijection
-     the piecewise-linear coupling              monotone.piecewise_linear; compiled for a CPU in loops
-3.3  lifting a pixel by its depth map D_i       model.CadexModel
-     depth consistency, |z_j - D_j(p_j)|        losses.depth_agreement
-     regularisation, |grad D - grad D_prior|    losses.depth_slopes
-3.4  long-term matches, |p_j - p_j'|            everypoint.supervision.sources.mutual, losses.match_distance
-     their sum; visibility by the depth map     training.CadexTrainer; model.CadexModel.visibility
+Begin with ``method``, which has the bijection, the lifting by depth maps and the objective in the paper's order.
 
-Presets are queried by ``inference.readout``, and ``cadex-fast`` by ``inference.confidence``.
-``cadex-fast`` uses this network, with smaller planes, but our sampler and losses on long tracks
-(``everypoint.motion.training.on_tracks``). It needs no depth prior. ``published`` reads the authors' checkpoints.
+``networks``, ``losses``   its layers, and the formulas of its terms
+``training``, ``sampler``  one step with the weights of its terms, and the batches
+``variants``               ``cadex-fast``, which learns from long tracks by ``everypoint.motion.training.on_tracks``
+``checkpoint``             converts the authors' tensors for these same modules
+
+The long-range matches of section 3.4 come from ``everypoint.supervision.sources.mutual``.
 """

@@ -1,6 +1,6 @@
 """The motion model of kind lattice: depth maps, and affine couplings read from lattices instead of networks."""
 
-from typing import NamedTuple
+from typing import NamedTuple, override
 
 import numpy as np
 import torch
@@ -11,7 +11,7 @@ from everypoint.base.artifacts.long_tracks import LongTracks
 from everypoint.base.numerics import bilinear
 from everypoint.config.models import Lattice
 from everypoint.geometry import denormalise, normalise
-from everypoint.motion.layers.couplings import Chain, has_compiled_loops
+from everypoint.motion.layers.couplings import Chain
 from everypoint.motion.layers.grids import DepthGrid, bilinear_rows
 from everypoint.motion.model import Transported, VideoModel
 
@@ -41,6 +41,7 @@ class _Level(nn.Module):
         self.register_buffer("down", spread, persistent=False)
         self.register_buffer("across", torch.kron(spread, torch.eye(2)).T.contiguous(), persistent=False)
 
+    @override
     def forward(self) -> Tensor:
         """Its values [B, T, R, 2 R] at all frames and all nodes of the finest level."""
         values = self.nodes if len(self.down) == self.nodes.shape[2] else self.down @ (self.nodes @ self.across)
@@ -60,8 +61,7 @@ class LatticeBijection(Chain):
 
     def __init__(self, frames: int, options: Lattice) -> None:
         super().__init__()
-        self.register_buffer("order", torch.arange(options.blocks) % 3)
-        self.axes = [block % 3 for block in range(options.blocks)]
+        self.set_axes(torch.arange(options.blocks) % 3)
         self.levels = nn.ModuleList(_Level(frames, options, level) for level in LEVELS)
 
     def frame_parts(self) -> Tensor:
@@ -76,21 +76,14 @@ class LatticeBijection(Chain):
         change = self.levels[1].nodes.diff(2, dim=1)  # type: ignore[operator]
         return change.abs().sum() / max(change.numel(), 1)
 
+    @override
     def couple(self, block: int, value: Tensor, kept: Tensor, frame: Tensor, parts: Tensor, inverse: bool) -> Tensor:
-        """See :meth:`Chain.couple`."""
         side = parts.shape[2]
         a, b = ((kept + 1) * ((side - 1) / 2)).unbind(-1)
         cells, across, down = bilinear.tensor_corners(a, b, side, side)
         shift, slope = bilinear_rows(parts[block].flatten(0, 2), cells + frame * side**2, down, across).unbind(-1)
         root = (1 + slope * slope).sqrt()
         return (value - shift) * (root - slope) if inverse else value * (root + slope) + shift
-
-    def _coupled(self, coordinates: list[Tensor], frame: Tensor, parts: Tensor, inverse: bool) -> list[Tensor]:
-        if not has_compiled_loops(parts.device):
-            return super()._coupled(coordinates, frame, parts, inverse)
-        from everypoint.motion.lattice.loops import Couplings  # slow import
-
-        return list(Couplings.apply(torch.stack(coordinates, 1), frame, parts, self.axes, inverse).unbind(1))
 
 
 class Origin(NamedTuple):
@@ -119,40 +112,42 @@ class LatticeModel(VideoModel):
         self.depth = DepthGrid(frames, (height, width), frame_size)
         self.register_buffer("appearance", torch.zeros(frames, 1, 1, 0, dtype=torch.int8), persistent=False)
 
+    @override
     def set_camera(self, homographies: np.ndarray) -> None:
         """Do nothing. The coarsest level learns the camera's motion, so a followed subject stays in the lattices."""
 
+    @override
     def roughness(self) -> Tensor:
-        """See :meth:`LatticeBijection.acceleration`."""
         return self.bijection.acceleration()
 
+    @override
     def keep(self, tracks: LongTracks) -> None:
-        """See :meth:`VideoModel.keep`."""
         super().keep(tracks)
         self.appearance = torch.from_numpy(tracks.appearance).to(self.appearance.device)
 
+    @override
     def to_canonical(self, xy: Tensor, depth: Tensor, frame: Tensor, parts: Tensor) -> Tensor:
-        """See :meth:`VideoModel.to_canonical`."""
         plane = normalise(xy.double(), self.frame_size)
         return self.bijection.canonical(torch.cat([plane, depth[:, None]], 1), frame, parts)
 
+    @override
     def from_canonical(self, points: Tensor, frame: Tensor, parts: Tensor) -> Transported:
-        """See :meth:`VideoModel.from_canonical`."""
         local = self.bijection.local(points, frame, parts)
         return Transported(denormalise(local[:, :2], self.frame_size).float(), local[:, 2].float())
 
+    @override
     def carry(self, xy: Tensor, depth: Tensor, i: Tensor, j: Tensor, parts: Tensor) -> Transported:
-        """See :meth:`VideoModel.carry`."""
         return self.from_canonical(self.to_canonical(xy, depth, i, parts), j, parts)
 
+    @override
     def anchor(self, xy: Tensor, frame: Tensor, parts: Tensor) -> Origin:  # type: ignore[override]
-        """See :meth:`VideoModel.anchor`."""
         return Origin(self.to_canonical(xy, self.depth(xy, frame), frame, parts), xy, frame, self._feature(xy, frame))
 
+    @override
     def place(self, anchor: Origin, frame: Tensor, parts: Tensor) -> Transported:  # type: ignore[override]
-        """See :meth:`VideoModel.place`."""
         return self.from_canonical(anchor.points, frame, parts)
 
+    @override
     def seen(self, anchor: Origin, there: Transported, frame: Tensor, parts: Tensor) -> Tensor:  # type: ignore[override]
         """Visibility [N] from the cycle error of mapping the point back, and from the similarity of its features.
 

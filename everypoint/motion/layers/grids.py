@@ -1,5 +1,7 @@
 """Optimisable depth maps of all frames, and the bilinear look-up that they share with lattices."""
 
+from typing import override
+
 import numpy as np
 import torch
 import torch.nn.functional as F
@@ -24,6 +26,7 @@ class DepthGrid(nn.Module):
         self.size, self.frame_size = size, frame_size
         self.map = nn.Parameter(torch.full((frames * size[0] * size[1], 1), initial))
 
+    @override
     def forward(self, xy: Tensor, frame: Tensor) -> Tensor:
         """Depth [N] at index points [N, 2] of frames [N]."""
         (h, w), (height, width) = self.size, self.frame_size

@@ -4,7 +4,7 @@ import contextlib
 import random
 import zlib
 from collections.abc import Callable, Iterator
-from typing import Any
+from typing import Any, override
 
 import numpy as np
 import torch
@@ -71,6 +71,7 @@ class PluginEncoding(nn.Module):
         """Length of the encoding."""
         return self._features
 
+    @override
     def forward(self, values: Tensor) -> Tensor:
         """Encode ``values`` [..., inputs], in their own precision: tiny-cuda-nn returns half."""
         with failing_as(self._title):

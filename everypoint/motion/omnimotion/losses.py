@@ -1,6 +1,4 @@
-"""Loss terms of OmniMotion and of its variant with one depth per pixel: pure functions that return a scalar.
-
-:mod:`objectives` lists the terms of each preset. No other method uses this file.
+"""Loss terms of OmniMotion: pure functions that return a scalar.
 
 A batch consists of B pairs of frames with P points each. Values that do not count are multiplied by zero instead of
 being removed. Shapes are therefore fixed, and the host never waits for the device.
@@ -22,7 +20,7 @@ from torch import Tensor
 
 from everypoint.geometry import inside_index
 from everypoint.motion.layers.operations import operation
-from everypoint.motion.layers.reductions import robust_distance, trimmed_differences, trimmed_mean
+from everypoint.motion.layers.reductions import trimmed_differences, trimmed_mean
 
 ACCELERATION_SHARE = 0.25  # of the points of each pair, the first ones
 
@@ -47,11 +45,6 @@ def flow(
     residual = (predicted - target).abs().mean(-1)
     inside = inside_index(predicted, *size)
     return trimmed_mean(residual, inside if counts is None else inside & counts, omega)
-
-
-def robust_flow(predicted: Tensor, target: Tensor, omega: Tensor, scale: float) -> Tensor:
-    """The flow loss on long tracks: scale log(1 + distance / scale) of points [N, 2] in px, times omega [N]."""
-    return robust_distance(predicted, target, omega, scale)
 
 
 @operation
@@ -120,41 +113,7 @@ def acceleration(before: Tensor, here: Tensor, after: Tensor, neighbours: Tensor
     return trimmed_mean(residual, neighbours[:, None].expand_as(residual))
 
 
-def on_surface(weights: Tensor, depths: Tensor, surface: Tensor, spacing: float) -> Tensor:
-    """Cross-entropy that pulls the weights [R, K] of samples at ``depths`` to within a spacing of the surface [R]."""
-    target = (1 - (depths - surface[:, None]).abs() / spacing).relu()
-    target = target / target.sum(1, keepdim=True).clamp(min=1e-6)
-    return -(target * (weights + 1e-6).log()).sum(1).mean()
-
-
 def first_points(values: Tensor, pairs: int) -> Tensor:
     """The first share of the points of each pair, of values [B * P, ...] -> [B * round(P share), ...]; at least one."""
     by_pair = values.reshape(pairs, -1, *values.shape[1:])
     return by_pair[:, : max(round(by_pair.shape[1] * ACCELERATION_SHARE), 1)].flatten(0, 1)
-
-
-# ------------------------------------------------------------------------------------- one depth per pixel
-
-
-def point_distance(predicted: Tensor, target: Tensor, weight: Tensor) -> Tensor:
-    """|predicted - target| in px of points [B, P, 2], summed over all and both axes, divided by P.
-
-    ``weight`` [B, P] is 1 in the paper. 0 removes points without a match in this direction.
-    """
-    return ((predicted - target).abs().sum(-1) * weight).sum() / predicted.shape[1]
-
-
-def depth_agreement(mapped: Tensor, stored: Tensor, seen: Tensor, points: int) -> Tensor:
-    """|mapped depth - depth of frame j at the match| [R], summed over all points, divided by the ``points`` of a pair.
-
-    The published code reads frame j's depth at the pixel indices of frame i, mostly of the first pair. Here it is read
-    at the match. If frame j hides a point, its depth differs from the visible surface, so only ``seen`` points count.
-    """
-    return ((mapped - stored).abs() * seen).sum() / points
-
-
-def depth_prior(depth: Tensor, prior: Tensor) -> Tensor:
-    """Whole depth maps [N, H, W] against their prior: squared error of the slopes along x and y, and |difference|."""
-    off = depth - prior
-    slopes = [slope.square().mean() for slope in (off.diff(dim=-1), off.diff(dim=-2)) if slope.numel()]
-    return sum(slopes, start=off.abs().mean())

@@ -1,22 +1,27 @@
-"""GaborNet, OmniMotion's network for frame codes and the canonical field, and the periodic encoding of coordinates.
+"""OmniMotion's networks: GaborNet for the field and the frames' codes, and the perceptrons of the bijection.
 
-Source: Fathony et al., Multiplicative Filter Networks, ICLR 2021, in the form of OmniMotion (Wang et al., ICCV 2023).
+GaborNet: Fathony et al., Multiplicative Filter Networks, ICLR 2021, in the form of OmniMotion (Wang et al., ICCV 2023).
 """
 
 from __future__ import annotations
 
 import math
+from typing import Any
 
 import torch
+import torch.nn.functional as F
 from torch import Tensor, nn
 
+from everypoint.config.models import NvpOptions
 from everypoint.motion.layers.gabor import Gabor, gabor_filter
-from everypoint.motion.layers.linear import DrawnLinear, hidden_layer, perceptron
+from everypoint.motion.layers.linear import DrawnLinear, Layer, hidden_layer, perceptron
 from everypoint.motion.layers.operations import operation
 
 FREQUENCY_SCALE = 256.0
 ENCODED_SCALE = 4.0  # the same for periodically encoded inputs
 POINT = 3  # number of inputs for which the distribution of widths was chosen
+SLOPE = 0.01  # of the couplings' leaky rectifiers
+AFFINE_HIDDEN = 256
 
 
 class GaborFilter(nn.Module):
@@ -84,6 +89,7 @@ class GaborNet(nn.Module):
         self.linears = nn.ModuleList(DrawnLinear(hidden, hidden, generator) for _ in range(layers))
         self.last = DrawnLinear(hidden, outputs, generator)
 
+    @operation
     def forward(self, x: Tensor) -> Tensor:
         """Outputs [..., outputs] at ``x`` [..., inputs]."""
         z = self.filters[0](x)
@@ -134,3 +140,58 @@ class Periodic(nn.Module):
         waves = torch.stack([angles.sin(), angles.cos()], 1)
         waves = (waves / self.powers[:, None, None, None] if self._damped else waves).flatten(0, 2)
         return torch.cat([columns, waves]).t().reshape(*values.shape[:-1], -1)
+
+
+class Conditioner(nn.Module):
+    """(s, t) of one coupling from the two kept coordinates and the frame's code.
+
+    Published: 18 -> 256, then with the projected code 384 -> 256 -> 256 -> 256 -> 2 (``layers`` = 3); 235,522
+    parameters and 33,024 of the projector. The published form concatenates the code to every sample. Here its half of
+    the first layer is evaluated once per frame, and added to the samples of a ray.
+    """
+
+    def __init__(self, options: NvpOptions, encode: Any, generator: torch.Generator) -> None:
+        super().__init__()
+        code, hidden = options.code_features, options.hidden
+        self.code_features, self.encode = code, encode
+        self.point = DrawnLinear(self.encode.width(2), hidden, generator)
+        self.project = nn.Sequential(
+            DrawnLinear(code, code, generator), nn.LeakyReLU(SLOPE), DrawnLinear(code, code, generator)
+        )
+        self.first = DrawnLinear(code + hidden, hidden, generator)  # columns: code, then point
+        self.middle = nn.ModuleList(DrawnLinear(hidden, hidden, generator) for _ in range(options.layers - 1))
+        self.last = DrawnLinear(hidden, 2, generator)
+
+    def frame_part(self, codes: Tensor) -> Tensor:
+        """The code's half of the first layer [T, hidden] from codes [T, C]."""
+        return F.linear(self.project(codes), self.first.weight[:, : self.code_features], self.first.bias)
+
+    def forward(self, kept: Tensor, part: Tensor) -> Tensor:
+        """(s, t) [R, K, 2] from kept coordinates [R, K, 2] and each ray's frame part [R, hidden]."""
+        first = Layer(self.first.weight[:, self.code_features :], None)
+        layers = [self.point.layer, first, *(linear.layer for linear in self.middle), self.last.layer]
+        return perceptron(self.encode(kept), layers, SLOPE, part)
+
+
+class PlanarAffine(nn.Module):
+    """The five numbers of the 2-D affine map, from the time and the sample's depth z.
+
+    The network gets t and the encoding of z (4 frequencies) and has ReLU layers: 10 -> 256 ... -> 5 numbers
+    (theta, a, tx, b, ty). ``large`` has 398,853 parameters.
+    """
+
+    def __init__(self, layers: int, frequencies: int, generator: torch.Generator) -> None:
+        super().__init__()
+        self.encode = Periodic(frequencies, scale_pi=True)
+        self.first = DrawnLinear(1 + self.encode.width(1), AFFINE_HIDDEN, generator)  # columns: t, then z
+        self.middle = nn.ModuleList(DrawnLinear(AFFINE_HIDDEN, AFFINE_HIDDEN, generator) for _ in range(layers - 2))
+        self.last = DrawnLinear(AFFINE_HIDDEN, 5, generator)
+
+    def frame_part(self, times: Tensor) -> Tensor:
+        """The time's half of the first layer [T, 256] from times [T, 1]."""
+        return F.linear(times, self.first.weight[:, :1], self.first.bias)
+
+    def forward(self, z: Tensor, part: Tensor) -> Tensor:
+        """(theta, a, tx, b, ty) [R, K, 5] from depths [R, K] and each ray's frame part [R, 256]."""
+        layers = [Layer(self.first.weight[:, 1:], None), *(linear.layer for linear in self.middle), self.last.layer]
+        return perceptron(self.encode(z[..., None]), layers, 0.0, part)

@@ -1,7 +1,7 @@
 """OmniMotion's training on matches, as published. The variant with depth maps shares its base class."""
 
 from collections.abc import Iterable
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, override
 
 import torch
 from torch import Tensor, nn
@@ -12,10 +12,8 @@ from everypoint.config.optimize import OptimizeOptions
 from everypoint.motion.inference.pixel_map import PixelMap
 from everypoint.motion.layers.operations import operation
 from everypoint.motion.model import Anchor
-from everypoint.motion.omnimotion import objectives
 from everypoint.motion.omnimotion import schedules as omnimotion_schedules
-from everypoint.motion.omnimotion.bijection import FrameParts
-from everypoint.motion.omnimotion.model import OmniMotionModel
+from everypoint.motion.omnimotion.method import FrameParts, OmniMotionModel, objective
 from everypoint.motion.omnimotion.sampler import RaySampler
 from everypoint.motion.training import schedules
 from everypoint.motion.training.batches import Batch, mix
@@ -30,7 +28,7 @@ _JITTER = 2**61  # random stream of the positions of samples along rays
 
 
 class RayTrainer(Trainer):
-    """Base class for models with an :class:`~everypoint.motion.omnimotion.bijection.NvpBijection`.
+    """Base class for models with OmniMotion's bijection.
 
     ``other`` is the learning rate and the parameters of the rest of the model.
     """
@@ -49,20 +47,24 @@ class RayTrainer(Trainer):
         groups = [(options.learning_rate, rest), (options.code_learning_rate, codes), other]
         super().__init__(model, sampler, options, groups)
 
+    @override
     def plan(self, step: int) -> StepSettings:
         """Rates and weights of a step, and whether the codes are frozen."""
         weights = omnimotion_schedules.loss_weights(step, self.options.steps, self.model.options.losses)
         counting = {name: weight for name, weight in weights.items() if weight}
         return StepSettings(self._rates(step), counting, (self.model.bijection.codes_frozen,))
 
+    @override
     def before(self, step: int) -> None:
         """Freeze the codes if this step is due."""
         freeze_codes(self.model, step, self.options.steps)
 
+    @override
     def note(self, given: Any, error: Tensor) -> None:
         """Update the running means of the errors."""
         self.sampler.fold(given, error)
 
+    @override
     def after(self, step: int) -> None:
         """Update the error-weighted tables and sweep, each if it is due.
 
@@ -108,21 +110,25 @@ class FieldTrainer(RayTrainer):
         self.images = images
         self._jitter = mix(sampler.seed, _JITTER)
 
+    @override
     def plan(self, step: int) -> StepSettings:
         """The plan of all ray trainers, and whether the nearest samples are empty."""
         plan = super().plan(step)
         near = omnimotion_schedules.near_masked(step, self.options.steps, self.model.options.losses.mask_near)
         return plan._replace(flags=(*plan.flags, near))
 
+    @override
     def draw(self, step: int) -> Given:
         """The batch of a step with the positions of its samples."""
         batch = self.sampler.draw(step)
         return Given(batch, self._places(len(batch.rows), step))
 
+    @override
     def note(self, given: Given, error: Tensor) -> None:
         """Update the running means of the errors."""
         super().note(given.batch, error)
 
+    @override
     def predicted(self, batch: Batch, parts: FrameParts) -> Tensor:
         """Points [R, 2] in the frames j, composited from evenly spaced samples, for held-out errors and hard mining.
 
@@ -132,6 +138,7 @@ class FieldTrainer(RayTrainer):
         """
         return self.model.place(self._whole_ray(batch.xy_i, batch.i, parts), batch.j, parts).xy
 
+    @override
     def pixel_map(self) -> PixelMap:
         """The map of composited rays, whose gradients also reach the field."""
         return PixelMap(self.model, self.original_size, anchor=self._whole_ray)
@@ -140,13 +147,14 @@ class FieldTrainer(RayTrainer):
         ray = self.model.ray(xy, frame, parts)
         return Anchor(ray.canonical, ray.weights)
 
+    @override
     def losses(self, given: Given, plan: StepSettings) -> tuple[dict[str, Tensor], Tensor]:
         """Weighted loss terms (scalars) and the error [R] in px."""
         batch, weights, (_, near) = given.batch, plan.weights, plan.flags
         parts = self.model.frame_parameters()
         traced = self.model.trace(batch.xy_i, batch.i, batch.j, parts, given.places, near)
         colours = frame_colours(self.images, batch.xy_i, batch.i)
-        terms = objectives.published(self.model, batch, traced, colours, parts, weights)
+        terms = objective(self.model, batch, traced, colours, parts, weights)
         return self.weighted(terms, weights), (traced.xy - batch.xy_j).detach().norm(dim=-1)
 
     def _places(self, rays: int, step: int) -> Tensor:

@@ -7,7 +7,8 @@ import torch
 from torch import Tensor, nn
 
 from everypoint.config.models import Planes
-from everypoint.motion.cadex.bijection import Bijection
+from everypoint.motion.cadex.method import CadexBijection
+from everypoint.motion.cadex.networks import TimeGrid
 from everypoint.motion.layers.grids import OCCLUSION_DEPTH, DepthGrid
 from everypoint.motion.model import Anchor, Transported, VideoModel
 
@@ -23,7 +24,8 @@ class PlanesModel(VideoModel):
     def __init__(self, frames: int, frame_size: tuple[int, int], options: Planes, seed: int) -> None:
         super().__init__(frames, frame_size, options)
         generator = torch.Generator().manual_seed(seed)
-        self.bijection = Bijection(frames, options, generator)
+        self.bijection = CadexBijection(frames, options, generator, TimeGrid)
+        self.bijection.guard = 0.1
         self.point_bytes, self.frames_at_once = 512, 1
         height, width = (max(2, round(side * options.depth_scale)) for side in frame_size)
         self.depth = DepthGrid(frames, (height, width), frame_size)

@@ -6,7 +6,7 @@ it: otherwise its lattices lose the subject in long pans.
 
 import logging
 from collections.abc import Iterable, Iterator
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, override
 
 import numpy as np
 import torch
@@ -47,9 +47,10 @@ class SurfacePoints(NamedTuple):
     from_prior: Tensor | None  # [B] how far the depths in frames i are from the prior, if that counts
 
 
-def depth_terms(points: SurfacePoints, batch: Batch, weights: TrackLosses) -> dict[str, Tensor]:
-    """The weighted depth losses of all models: a visible point lies on the surface, and an occluded one behind it."""
+def surface_terms(points: SurfacePoints, batch: Batch, weights: TrackLosses) -> dict[str, Tensor]:
+    """The weighted losses of all models: a point lies on its track, on the surface if visible, and else behind it."""
     terms = {
+        "flow": robust_distance(points.xy, batch.xy_j, batch.omega, weights.scale),
         "depth": weights.depth * (batch.omega * (points.z - points.at_match).abs()).mean(),
         "occlusion": weights.occlusion * (points.hidden * (BEHIND + points.at_prediction - points.z).relu()).mean(),
     }
@@ -96,11 +97,11 @@ class TrackTrainer(Trainer):
         near, far = model.depth_range
         self.middle, self.unit = (near + far) / 2, (far - near) / 2
 
+    @override
     def losses(self, given: Any, plan: StepSettings) -> tuple[dict[str, Tensor], Tensor | None]:
         """Weighted loss terms (scalars) of matches on the surface."""
         points = self.surface_points(given, self.model.frame_parameters())
-        terms = {"flow": robust_distance(points.xy, given.xy_j, given.omega, self.weights.scale)}
-        terms |= depth_terms(points, given, self.weights)
+        terms = surface_terms(points, given, self.weights)
         if self.weights.smoothness and (roughness := self.model.roughness()) is not None:
             terms["smoothness"] = self.weights.smoothness * roughness
         return terms, None
@@ -116,6 +117,7 @@ class TrackTrainer(Trainer):
         from_prior = depth_i - surface.at(corners, surface.first).chunk(2)[0] if self.weights.prior else None
         return SurfacePoints(there.xy, z, depth_j, surface.at(surface.corners(xy, batch.j)), hidden, from_prior)
 
+    @override
     def update(self, given: Any, plan: StepSettings) -> dict[str, Tensor]:
         """Take an optimiser step, and also one of the surface's own optimiser."""
         with small_products_by_torch():
@@ -123,11 +125,13 @@ class TrackTrainer(Trainer):
         self.surface.step(plan.rates[-1])
         return found
 
+    @override
     def predicted(self, batch: Batch, parts: Any) -> Tensor:
         """Points of the surface, carried into the batch's frames j."""
         depth = self.surface.at(self.surface.corners(batch.xy_i, batch.i))
         return self.model.carry(batch.xy_i, self.middle + self.unit * depth, batch.i, batch.j, parts).xy
 
+    @override
     def pixel_map(self) -> PixelMap:
         """The map of points on the surface, whose gradients also reach the surface."""
 
@@ -136,6 +140,7 @@ class TrackTrainer(Trainer):
 
         return PixelMap(self.model, self.original_size, depth)
 
+    @override
     def write_depth_maps(self) -> None:
         """Write the surface into the model's depth maps."""
         self.write_surface(self.model.guide or self.model.depth)
@@ -145,6 +150,7 @@ class TrackTrainer(Trainer):
         """Copy the surface into a module of depth maps, at that module's size and in the model's unit."""
         depth.map.copy_((self.middle + self.unit * self.surface.maps(depth.size)).view_as(depth.map))
 
+    @override
     def start_from(self, finished: nn.Module) -> None:
         """Start from a finished model and its depth. Matches span whole tracks, or it would forget distant frames."""
         super().start_from(finished)
@@ -152,15 +158,18 @@ class TrackTrainer(Trainer):
         self.surface.set_maps((depth.map.detach().view(-1, *depth.size) - self.middle) / self.unit)
         self.sampler.first_gap = self.model.frames
 
+    @override
     def tensors(self) -> Iterator[Tensor]:
         """All floats that the next step depends on."""
         yield from super().tensors()
         yield from self.surface.state().values()
 
+    @override
     def state(self) -> dict[str, Any]:
         """Everything that a resumed run needs besides the number of steps done."""
         return super().state() | {"surface": self.surface.state()}
 
+    @override
     def load_state(self, state: dict[str, Any]) -> None:
         """Restore a :meth:`state`."""
         super().load_state(state)

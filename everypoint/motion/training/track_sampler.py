@@ -1,6 +1,7 @@
 """Draws matches from long tracks on the device, without host synchronisation. Draws depend only on (seed, step)."""
 
 import functools
+from typing import override
 
 import numpy as np
 import torch
@@ -43,6 +44,7 @@ class TrackSampler(BaseSampler):
         which, where = self._numbers(step, count)
         return self._matches(step, self._even_rows(which), where)
 
+    @override
     def candidates(self, step: int, factor: int) -> tuple[Batch, int]:
         groups = 1  # matches are not tied to pairs of frames, so all compete with each other
         return self.draw(step, factor * self.count), groups

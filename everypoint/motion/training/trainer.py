@@ -73,7 +73,7 @@ class Trainer:
         self.rates: Sequence[float] = self._base_rates  # of the last step
         self.plugins = TrainingPlugins(options, sampler, model)
         self.last_phase: Any = None
-        self.backend = choice.plain(options, self.device)
+        self.backend = choice.uncompiled(options, self.device)
         self.captured = captured_step(self._from_tensors, self.plugins.capture(), self.device)  # None: no graphs
 
     # ------------------------------------------------------------------------------------------------ the step
@@ -81,6 +81,10 @@ class Trainer:
     @subnormals_flushed()
     def step(self, step: int) -> dict[str, Tensor]:
         """Run one optimiser step; returns detached scalars, still on the device: ``loss`` and its terms."""
+        with self.backend.running():
+            return self._step(step)
+
+    def _step(self, step: int) -> dict[str, Tensor]:
         self.before(step)
         plan, given = self.plan(step), self.draw(step)
         plan = plan._replace(rates=[rate * self.rate_factor for rate in plan.rates])
@@ -239,7 +243,8 @@ class Trainer:
         if not len(rows):
             return {"error": float("nan")}
         rows = rows[:: max(1, len(rows) // self.held_out_matches)]
-        error = self._errors(rows)
+        with self.backend.running():
+            error = self._errors(rows)
         apart = errors_by_motion(sampler.gather(rows), error, sampler.camera, self.model.frame_size)
         return {"error": float(error.median())} | apart
 

@@ -146,10 +146,10 @@ def one_start(monkeypatch):
 
     for name in ("camera_of", "track_depths", "depth_maps"):
         monkeypatch.setattr(on_tracks, name, once(getattr(on_tracks, name)))
-    monkeypatch.setattr("everypoint.motion.omnimotion.opacity.LEVELS", ((8, 8, 8), (4, 4, 4)))
+    monkeypatch.setattr("everypoint.motion.omnimotion.variants.field.LEVELS", ((8, 8, 8), (4, 4, 4)))
     monkeypatch.setattr("everypoint.motion.omnimotion.training.SWEEP_EVERY", 0)  # each step would sweep and refresh
-    monkeypatch.setattr("everypoint.motion.omnimotion.bijection.AFFINE_HIDDEN", 8)
-    monkeypatch.setattr("everypoint.motion.layers.couplings.COMPILED", ())
+    monkeypatch.setattr("everypoint.motion.omnimotion.networks.AFFINE_HIDDEN", 8)
+    monkeypatch.setattr("everypoint.motion.backends.cpu.backend.LOOPS", {})
 
 
 @pytest.mark.slow

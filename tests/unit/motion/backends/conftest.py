@@ -12,6 +12,6 @@ ON_GPU = [pytest.mark.gpu, pytest.mark.skipif(not torch.cuda.is_available(), rea
 @pytest.fixture(params=[pytest.param("cpu", marks=ON_CPU), pytest.param("cuda", marks=ON_GPU)])
 def device(request, monkeypatch):
     """The CPU computes as CUDA does, without its own loops and without oneDNN."""
-    monkeypatch.setattr("everypoint.motion.layers.couplings.COMPILED", ())
+    monkeypatch.setattr("everypoint.motion.backends.cpu.backend.LOOPS", {})
     monkeypatch.setattr(torch.backends.mkldnn, "enabled", False)
     return request.param

@@ -10,7 +10,7 @@ from everypoint.errors import ResourceError
 from everypoint.motion.backends import choice
 from everypoint.motion.backends.base import Backend
 from everypoint.motion.backends.check import Trial, deviations
-from everypoint.motion.layers.operations import operation, run_by
+from everypoint.motion.layers.operations import operation, plain, run_by
 from tests.unit.motion.training.made import same_state
 from tests.unit.motion.training.test_no_sync import trainer_of
 
@@ -28,7 +28,7 @@ def trial():
 
 
 def faithful(function, *arguments, **options):
-    return function(*arguments, **options)
+    return plain(function)(*arguments, **options)
 
 
 @pytest.fixture
@@ -46,7 +46,7 @@ def compile_by(monkeypatch):
         ({"steps": LONG_FIT_STEPS - 1}, CUDA, "Backend", "float32"),
         ({"steps": 5, "compile": "always"}, CUDA, "Cuda", "float16"),
         ({"compile": "never", "matmul": "tf32"}, CUDA, "Backend", "tf32"),
-        ({"matmul": "tf32"}, CPU, "Backend", "float32"),
+        ({"matmul": "tf32"}, CPU, "Cpu", "float32"),
     ],
 )
 def test_the_choice(options, device, kind, arithmetic, compile_by, caplog):
@@ -104,9 +104,9 @@ def test_the_check_changes_nothing_of_the_fit(name):
     assert same_state(checked.state(), unchecked.state())
 
 
-def test_a_runner_gets_only_the_outermost_operations_of_its_block():
+def test_a_runner_gets_the_operations_of_its_block_and_those_that_they_call():
     outer, seen = operation(lambda values: squares(values) + 1), []
-    with run_by(lambda function, values: (seen.append(function), function(values))[1]):
+    with run_by(lambda function, values: (seen.append(function), plain(function)(values))[1]):
         assert outer(torch.ones(2)) == 3
     squares(torch.ones(2))
-    assert seen == [outer]
+    assert seen == [outer, squares]

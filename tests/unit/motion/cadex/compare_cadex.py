@@ -13,7 +13,7 @@ from torch import Tensor
 
 from everypoint.base.artifacts.matches import Matches
 from everypoint.config.presets import load_preset
-from everypoint.motion.cadex.model import CadexModel
+from everypoint.motion.cadex.method import CadexModel
 from everypoint.motion.cadex.training import CADEX_STEPS, CadexTrainer
 from everypoint.motion.fit import prepare
 from everypoint.motion.training.batches import Batch

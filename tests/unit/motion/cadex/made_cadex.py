@@ -4,8 +4,7 @@ import torch
 from torch import Tensor
 
 from everypoint.config.models import Cadex
-from everypoint.motion.cadex.bijection import CadexBijection
-from everypoint.motion.cadex.model import CadexModel
+from everypoint.motion.cadex.method import CadexBijection, CadexModel
 
 SIZE = (30, 43)
 SMALL = {"blocks": 3, "plane_resolutions": (4, 9), "plane_channels": 4, "time_channels": 4, "depth_scale": 0.3}
@@ -23,7 +22,7 @@ def bijection(frames: int = 5, *, wild: float = 0.0, seed: int = 0, full: bool =
 
 def model(frames: int = 5, *, wild: float = 0.0, seed: int = 0, size: tuple[int, int] = SIZE, **changes) -> CadexModel:
     """A model whose depths lie between 2 and 6."""
-    made = CadexModel(frames, size, options(**changes), seed)
+    made = options(**changes).build(frames, size, seed)
     generator = torch.Generator().manual_seed(seed + 7)
     made.set_depth((2 + 4 * torch.rand(frames, 20, 25, generator=generator)).numpy())
     _moved(made.bijection, wild, seed)

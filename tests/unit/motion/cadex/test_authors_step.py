@@ -5,7 +5,7 @@ import pytest
 import torch
 
 from everypoint.config.presets import load_preset
-from everypoint.motion.cadex import bijection
+from everypoint.motion.cadex.method import CadexBijection
 from everypoint.motion.cadex.training import Given
 from everypoint.motion.fit import prepare
 from everypoint.motion.training.batches import Batch
@@ -75,7 +75,7 @@ def batch(step, kind):
 @pytest.mark.parametrize(("step", "edge"), [(0, 14), (11_000, 14), (11_000, 0)])
 def test_losses_and_gradients_are_those_of_the_authors(step, edge, monkeypatch):
     """With edge 0 some predictions leave the frame."""
-    monkeypatch.setattr(bijection, "GUARD", 1e-12)
+    monkeypatch.setattr(CadexBijection, "guard", 1e-12)
     made, theirs = trainer_with(arrays("weights")), arrays(f"step{step}_edge{edge}")
     plan = made.plan(step)
     terms, _ = made.losses(Given(batch(theirs, "dense"), batch(theirs, "long")), plan)

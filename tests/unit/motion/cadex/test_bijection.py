@@ -5,8 +5,8 @@ import torch
 import torch.nn.functional as F
 
 from everypoint.config.models import Planes
-from everypoint.motion.cadex.bijection import Bijection
-from everypoint.motion.cadex.monotone import piecewise_linear
+from everypoint.motion.cadex.method import CadexBijection, piecewise_linear
+from everypoint.motion.cadex.networks import TimeGrid
 from tests.unit.motion.planes.made import model
 
 COUNT = 6000
@@ -16,7 +16,7 @@ def box_points(seed: int = 5) -> torch.Tensor:
     return torch.rand(COUNT, 3, generator=torch.Generator().manual_seed(seed)) * 6 - 3
 
 
-def round_trip_error(bijection: Bijection, points: torch.Tensor, frames: int) -> float:
+def round_trip_error(bijection: CadexBijection, points: torch.Tensor, frames: int) -> float:
     frame = torch.arange(len(points)) % frames
     with torch.no_grad():
         parts = bijection.frame_parts()
@@ -123,7 +123,7 @@ def test_published_sizes_give_the_published_number_of_parameters():
 
     Here the layers are 112 -> 56 -> 28 -> 10 too, so only the way of splitting differs, not the count.
     """
-    bijection = Bijection(100, Planes(), torch.Generator().manual_seed(0))
+    bijection = CadexBijection(100, Planes(), torch.Generator().manual_seed(0), TimeGrid)
     assert sum(parameter.numel() for parameter in bijection.parameters()) == 1_846_404 + 304 * 5
 
 

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 import torch
 
-from everypoint.motion.cadex.model import CadexModel, DepthCells
+from everypoint.motion.cadex.method import CadexModel, DepthCells
 from everypoint.motion.files import load_model, save_model
 from tests.unit.motion.cadex.made_cadex import SIZE, model, options, pixels
 

@@ -3,7 +3,7 @@
 import pytest
 import torch
 
-from everypoint.motion.cadex.features import FractionGrid
+from everypoint.motion.cadex.networks import FractionGrid
 from tests.unit.motion.cadex.made_cadex import bijection, box_points
 
 COUNT = 6000

@@ -5,7 +5,7 @@ import math
 import pytest
 import torch
 
-from everypoint.motion.cadex.model import Pinhole, scene_box
+from everypoint.motion.cadex.method import Pinhole, scene_box
 
 SIZE = (30, 43)
 

@@ -5,7 +5,8 @@ import math
 import pytest
 import torch
 
-from everypoint.motion.cadex.monotone import PARAMETERS, piecewise_linear
+from everypoint.motion.cadex.method import piecewise_linear
+from everypoint.motion.cadex.networks import PARAMETERS
 
 GUARD = 0.1
 

@@ -7,8 +7,8 @@ from pydantic import ValidationError
 
 from everypoint.config.models import Planes
 from everypoint.geometry import sample_resized
-from everypoint.motion.cadex import features as planes
-from everypoint.motion.cadex.features import TimeGrid
+from everypoint.motion.cadex import networks as planes
+from everypoint.motion.cadex.networks import TimeGrid
 from everypoint.motion.layers.grids import DepthGrid, bilinear_rows
 
 

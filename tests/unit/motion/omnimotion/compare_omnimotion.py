@@ -7,8 +7,7 @@ import torch
 from torch import Tensor
 
 from everypoint.motion.omnimotion import schedules as omnimotion_schedules
-from everypoint.motion.omnimotion.bijection import NvpBijection
-from everypoint.motion.omnimotion.model import OmniMotionModel
+from everypoint.motion.omnimotion.method import NvpBijection, OmniMotionModel
 from everypoint.motion.omnimotion.training import FieldTrainer, frame_colours
 from everypoint.motion.training.batches import Batch
 from tests.unit.motion.omnimotion.published_step import Given, PublishedModel, PublishedStep

@@ -4,8 +4,8 @@ import torch
 from torch import Tensor, nn
 
 from everypoint.config.models import ModelMethod, Pixels, RayField
-from everypoint.motion.omnimotion.depth_variant import PixelDepthModel
-from everypoint.motion.omnimotion.model import OmniMotionModel, Sampled
+from everypoint.motion.omnimotion.method import OmniMotionModel
+from everypoint.motion.omnimotion.variants.depth_maps import PixelDepthModel
 
 SIZE = (24, 33)
 NVP = {"blocks": 2, "hidden": 16, "layers": 2, "code_features": 8, "affine": "small"}
@@ -20,7 +20,7 @@ def options(kind: str, nvp: dict | None = None, field: dict | None = None, **cha
 
 def omnimotion(frames: int = 5, seed: int = 0, *, wild: float = 0.0, **changes: dict) -> OmniMotionModel:
     """A model whose frames differ by ``wild``; its rays pass surfaces of all opacities."""
-    return _moved(OmniMotionModel(frames, SIZE, options("field", **changes), seed), wild)
+    return _moved(options("field", **changes).build(frames, SIZE, seed), wild)
 
 
 def pixels(frames: int = 5, seed: int = 0, *, wild: float = 0.0, **changes: dict) -> PixelDepthModel:
@@ -83,11 +83,11 @@ class Slabs(nn.Module):
         super().__init__()
         self.alpha, self.opacity = opacity, None  # no grid of opacities
 
-    def forward(self, at: Tensor) -> Sampled:
+    def forward(self, at: Tensor) -> tuple[Tensor, Tensor]:
         x, _, z = at.unbind(-1)
         box, wall = (x.abs() < 0.25) & (z > 0.4) & (z < 0.6), z > 1.4
         colour = torch.stack([box.to(at.dtype), wall.to(at.dtype), torch.zeros_like(x)], -1)
-        return Sampled(colour, self.alpha * (box | wall).to(at.dtype))
+        return colour, self.alpha * (box | wall).to(at.dtype)
 
 
 def parallax(slopes: list[float], opacity: float = 1.0) -> OmniMotionModel:

@@ -7,14 +7,14 @@ import torch
 from pydantic import ValidationError
 
 from everypoint.config.models import FieldOptions, RayField
-from everypoint.motion.omnimotion.model import CanonicalField
-from everypoint.motion.omnimotion.rays import contract
+from everypoint.motion.omnimotion.method import contract
+from everypoint.motion.omnimotion.variants.field import VariantField
 
 SMALL = {"hidden": 16, "layers": 2}
 
 
-def field(seed: int = 0, **changes) -> CanonicalField:
-    return CanonicalField(FieldOptions(**{**SMALL, **changes}), torch.Generator().manual_seed(seed))
+def field(seed: int = 0, **changes) -> VariantField:
+    return VariantField(FieldOptions(**{**SMALL, **changes}), torch.Generator().manual_seed(seed))
 
 
 def anywhere(*shape: int, seed: int = 1) -> torch.Tensor:
@@ -22,7 +22,7 @@ def anywhere(*shape: int, seed: int = 1) -> torch.Tensor:
     return torch.randn(*shape, 3, generator=torch.Generator().manual_seed(seed)) * 2
 
 
-def parameters(made: CanonicalField) -> int:
+def parameters(made: VariantField) -> int:
     return sum(parameter.numel() for parameter in made.parameters())
 
 
@@ -61,9 +61,9 @@ def test_field_is_its_network_at_the_contracted_point(encoding):
             seen += [math.sin(2**k * value) for value in u.tolist()] + [math.cos(2**k * value) for value in u.tolist()]
         raw = made.net(torch.tensor([seen], dtype=torch.float64))[0].tolist()
         expected = [1 / (1 + math.exp(-value)) for value in raw[:3]]
-        assert got.colour[n].tolist() == pytest.approx(expected, abs=1e-9)
+        assert got[0][n].tolist() == pytest.approx(expected, abs=1e-9)
         sigma = math.log1p(math.exp(raw[3] - 1))
-        assert math.isclose(float(got.alpha[n]), 1 - math.exp(-sigma), abs_tol=1e-9)
+        assert math.isclose(float(got[1][n]), 1 - math.exp(-sigma), abs_tol=1e-9)
 
 
 def test_initial_values_come_from_the_generator_alone():
@@ -84,6 +84,6 @@ def test_damped_waves_calm_the_gradient():
     points, found = torch.rand(200, 3, generator=torch.Generator().manual_seed(0)).requires_grad_(), []
     for damp in (False, True):
         options = FieldOptions(hidden=16, encoding="periodic-63", damp_waves=damp)
-        alpha = CanonicalField(options, torch.Generator().manual_seed(0))(points).alpha
+        alpha = VariantField(options, torch.Generator().manual_seed(0))(points)[1]
         found.append(torch.autograd.grad(alpha.sum(), points)[0].norm())
     assert 0 < 50 * found[1] < found[0]

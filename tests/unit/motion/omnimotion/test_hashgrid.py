@@ -7,8 +7,8 @@ from unittest import mock
 import pytest
 import torch
 
-from everypoint.motion.omnimotion import hashgrid
-from everypoint.motion.omnimotion.hashgrid import FEATURES, HashNet, grid_levels
+from everypoint.motion.omnimotion.variants import hashgrid
+from everypoint.motion.omnimotion.variants.hashgrid import FEATURES, HashNet, grid_levels
 
 SMALL = {"LEVELS": 8, "TABLE_ROWS": 64, "BASE_RESOLUTION": 3, "NEURONS": 16}
 PRIMES = (1, 2654435761, 805459861, 3674653429)

@@ -11,7 +11,7 @@ from everypoint.config.presets import load_preset
 from everypoint.errors import InputError
 from everypoint.motion.fit import prepare
 from everypoint.motion.omnimotion.sampler import RaySampler
-from everypoint.motion.omnimotion.track_mining import MiningTrackSampler
+from everypoint.motion.omnimotion.variants.track_mining import MiningTrackSampler
 from everypoint.motion.training.batches import SamplingRun
 from tests.unit.motion.training.made import SIZE, camera_matches, same_state
 from tests.unit.motion.training.test_no_sync import RAYS, SMALL, watched
@@ -95,7 +95,7 @@ each_rule = pytest.mark.parametrize(
 @pytest.mark.slow
 @each_rule
 def test_a_run_resumes_exactly_and_never_waits_for_the_device(rule, monkeypatch):
-    monkeypatch.setattr("everypoint.motion.layers.couplings.COMPILED", ())
+    monkeypatch.setattr("everypoint.motion.backends.cpu.backend.LOOPS", {})
     whole = trainer_of(*rule)
     assert watched(whole, range(3))[0] == {}
     assert len(whole.sampler.state()["weight"].unique()) > 10

@@ -9,7 +9,9 @@ import torch.nn.functional as F
 from torch.utils._python_dispatch import TorchDispatchMode
 
 from everypoint.config.models import NvpOptions
-from everypoint.motion.omnimotion.bijection import SLOPE, NvpBijection, PlanarAffine, bounded
+from everypoint.motion.omnimotion.method import NvpBijection, bounded
+from everypoint.motion.omnimotion.networks import SLOPE, PlanarAffine
+from everypoint.motion.omnimotion.variants.bijection import VariantBijection
 
 FRAMES, RAYS, SAMPLES = 10, 64, 16
 SMALL = {"hidden": 24, "code_features": 12}
@@ -17,7 +19,7 @@ AFFINES = ["none", "small", "large"]
 
 
 def made(frames: int = FRAMES, seed: int = 0, **changes) -> NvpBijection:
-    return NvpBijection(frames, NvpOptions(**changes), torch.Generator().manual_seed(seed))
+    return VariantBijection(frames, NvpOptions(**changes), torch.Generator().manual_seed(seed))
 
 
 def count(module: torch.nn.Module) -> int:

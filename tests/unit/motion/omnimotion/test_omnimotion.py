@@ -8,7 +8,7 @@ import torch
 from everypoint.config.models import RayField
 from everypoint.motion.files import load_model, save_model
 from everypoint.motion.model import Transported
-from everypoint.motion.omnimotion.model import OmniMotionModel
+from everypoint.motion.omnimotion.method import OmniMotionModel
 from tests.unit.motion.omnimotion.made_rays import SIZE, Slabs, omnimotion, options, parallax, points, still
 
 FRAMES = 5
@@ -100,7 +100,7 @@ def test_rays_do_not_see_each_other():
 
 def test_published_model_has_the_published_parameters():
     published = RayField(nvp={"affine": "large"})
-    made = OmniMotionModel(3, SIZE, published, 0)
+    made = published.build(3, SIZE, 0)
     assert sum(parameter.numel() for parameter in made.parameters()) == 2_984_085
 
 
@@ -174,8 +174,7 @@ def test_visibility_falls_with_what_is_in_front_and_is_a_half_at_the_threshold(o
         def hidden(self, xy, z, frame, parts=None):
             return z
 
-    made = Given(1, SIZE, options("field"), 0)
-    made.opacity = opacity
+    made = Given(1, SIZE, options("field", field={"occlusion_th": opacity}), 0)
     score = torch.linspace(0, 1, 401)
     got = made.visibility(torch.zeros(401, 2), score, torch.zeros(401), None)
     assert (got.diff() <= 0).all()

@@ -7,7 +7,7 @@ import torch
 from everypoint.geometry import pixel_grid, sample_resized
 from everypoint.motion.files import load_model, save_model
 from everypoint.motion.layers.grids import normalise_depth
-from everypoint.motion.omnimotion.depth_variant import PixelDepthModel
+from everypoint.motion.omnimotion.variants.depth_maps import PixelDepthModel
 from tests.unit.motion.omnimotion.made_rays import SIZE, Shear, options, pixels, points, still
 
 FRAMES = 5

@@ -9,6 +9,7 @@ import pytest
 import torch
 
 from everypoint.motion.omnimotion import losses
+from everypoint.motion.omnimotion.variants import depth_maps
 
 B, P, K, SIZE = 3, 7, 6, (20, 30)
 
@@ -160,8 +161,8 @@ CASES = {
     ),
     "distortion": (losses.distortion, distortion_loop, (random(5, K, seed=10), DEPTHS)),
     "acceleration": (losses.acceleration, acceleration_loop, (*SAMPLES, torch.tensor([1, 0, 1, 1, 0]).bool())),
-    "point_distance": (losses.point_distance, point_distance_loop, (POINTS, NEAR_POINTS, OMEGA)),
-    "depth_prior": (losses.depth_prior, depth_prior_loop, (random(2, 4, 5), random(2, 4, 5, seed=1))),
+    "point_distance": (depth_maps.point_distance, point_distance_loop, (POINTS, NEAR_POINTS, OMEGA)),
+    "depth_prior": (depth_maps.depth_prior, depth_prior_loop, (random(2, 4, 5), random(2, 4, 5, seed=1))),
 }
 
 
@@ -334,7 +335,7 @@ def test_depth_agreement_is_read_at_the_match_in_its_frame():
     xy_i, xy_j = (random(rows, 2, seed=seed) * torch.tensor([8.0, 7.0]) for seed in (1, 2))
     mapped, seen = random(rows, seed=3), chosen(rows, share=0.7, seed=4)
     maps = MAPS.clone().requires_grad_()
-    got = losses.depth_agreement(mapped, nearest_depth(maps)(xy_j, frame_j), seen, points)
+    got = depth_maps.depth_agreement(mapped, nearest_depth(maps)(xy_j, frame_j), seen, points)
     expected, touched = 0.0, set()
     for r in range(rows):
         cell = (int(frame_j[r]), round(float(xy_j[r, 1])), round(float(xy_j[r, 0])))
@@ -344,23 +345,23 @@ def test_depth_agreement_is_read_at_the_match_in_its_frame():
     assert got.item() == pytest.approx(expected, rel=1e-12)
     got.backward()
     assert {tuple(cell) for cell in maps.grad.nonzero().tolist()} == touched
-    elsewhere = losses.depth_agreement(mapped, nearest_depth(MAPS)(xy_i, frame_i), seen, points)
+    elsewhere = depth_maps.depth_agreement(mapped, nearest_depth(MAPS)(xy_i, frame_i), seen, points)
     assert elsewhere.item() != pytest.approx(expected, rel=1e-3)
 
 
 def test_depth_agreement_has_a_gradient_to_the_mapped_depth():
     mapped = random(5).requires_grad_()
     xy, frame = random(5, 2, seed=1) * 7, torch.arange(5) % 4
-    term = lambda z: losses.depth_agreement(z, nearest_depth(MAPS)(xy, frame), torch.ones(5), 5)  # noqa: E731
+    term = lambda z: depth_maps.depth_agreement(z, nearest_depth(MAPS)(xy, frame), torch.ones(5), 5)  # noqa: E731
     assert torch.autograd.gradcheck(term, (mapped,))
 
 
 def test_the_depth_prior_is_zero_at_the_prior_and_slopes_do_not_see_an_offset():
-    assert losses.depth_prior(MAPS, MAPS) == 0
-    assert losses.depth_prior(MAPS + 0.25, MAPS).item() == pytest.approx(0.25)
+    assert depth_maps.depth_prior(MAPS, MAPS) == 0
+    assert depth_maps.depth_prior(MAPS + 0.25, MAPS).item() == pytest.approx(0.25)
 
 
 @pytest.mark.parametrize("shape", [(1, 1, 5), (1, 5, 1), (1, 1, 1)])
 def test_the_depth_prior_of_a_frame_one_pixel_wide(shape):
     prior = torch.zeros(shape)
-    assert losses.depth_prior(prior + 1, prior) == 1
+    assert depth_maps.depth_prior(prior + 1, prior) == 1

@@ -14,7 +14,7 @@ from everypoint.errors import TrainingError
 from everypoint.motion import fit as run
 from everypoint.motion.omnimotion import losses as ray_losses
 from everypoint.motion.omnimotion import schedules as omnimotion_schedules
-from everypoint.motion.omnimotion.objectives import acceleration_of
+from everypoint.motion.omnimotion.method import acceleration_of
 from everypoint.motion.omnimotion.training import frame_colours
 from everypoint.motion.training.loop import Fitting
 from tests.unit.motion.training.made import SIZE, camera_matches, jsonl, same_state, square_matches, terms_of
@@ -187,7 +187,8 @@ def test_frozen_codes_stay_while_the_rest_learns():
     for step in range(10):
         made.step(step)
     assert not made.model.bijection.codes_frozen
-    before = made.model.bijection.codes().detach().clone()
+    with made.backend.running():
+        before = made.model.bijection.codes().detach().clone()
     last = made.model.bijection.conditioners[0].last.weight.detach().clone()
     for step in range(10, 14):
         made.step(step)

@@ -12,7 +12,7 @@ import torch
 from everypoint.config.models import RayField
 from everypoint.errors import MissingPackageError, ResourceError
 from everypoint.motion.files import load_model, save_model
-from everypoint.motion.omnimotion.hashgrid import HashNet
+from everypoint.motion.omnimotion.variants.hashgrid import HashNet
 from tests.unit.test_on_cuda import on_both
 
 

@@ -5,7 +5,7 @@ import torch
 import torch.nn.functional as F
 
 from everypoint.config.models import Planes
-from everypoint.motion.cadex.features import Plane
+from everypoint.motion.cadex.networks import Plane
 from everypoint.motion.planes.model import PlanesModel
 
 SIZE = (32, 48)

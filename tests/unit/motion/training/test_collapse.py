@@ -145,7 +145,7 @@ def test_a_stored_or_saved_model_warns_as_the_fresh_one(tmp_path, caplog):
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["motion-model", "cadex-fast", "omnimotion-fast"])
 def test_training_on_starts_with_the_finished_weights_and_depth(name, monkeypatch):
-    monkeypatch.setattr("everypoint.motion.layers.couplings.COMPILED", ())
+    monkeypatch.setattr("everypoint.motion.backends.cpu.backend.LOOPS", {})
     tracks = exact_tracks(count=300)
     frozen = {"nvp": {"freeze_code": 0.5}} if name == "omnimotion-fast" else {}
     finished = trained(name, 4, tracks=tracks, model=frozen)

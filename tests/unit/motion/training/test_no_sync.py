@@ -30,7 +30,7 @@ READS = (
 @pytest.fixture(autouse=True)
 def as_on_cuda(monkeypatch):
     """Where steps have code for a CPU alone, that for CUDA is watched."""
-    monkeypatch.setattr("everypoint.motion.layers.couplings.COMPILED", ())
+    monkeypatch.setattr("everypoint.motion.backends.cpu.backend.LOOPS", {})
 
 
 class ReadError(Exception):

@@ -52,7 +52,7 @@ def test_parameters_start_from_the_options_move_by_their_rate_and_are_resumed():
 
 @pytest.mark.slow
 def test_a_replayed_graph_trains_the_parameters_too(monkeypatch):
-    monkeypatch.setattr("everypoint.motion.layers.couplings.COMPILED", ())
+    monkeypatch.setattr("everypoint.motion.backends.cpu.backend.LOOPS", {})
     plain, captured = (trainer_with(Scaled) for _ in range(2))
     recorded(captured)
     for step in range(plain.options.steps):

@@ -51,7 +51,7 @@ def test_a_loss_sees_the_trainers_predictions_and_moves_them(name):
 @pytest.mark.slow
 @pytest.mark.parametrize("name", TRAINERS)
 def test_a_rule_chooses_the_matches_and_no_step_waits_for_the_device(name, monkeypatch):
-    monkeypatch.setattr("everypoint.motion.layers.couplings.COMPILED", ())
+    monkeypatch.setattr("everypoint.motion.backends.cpu.backend.LOOPS", {})
     seen = []
     made = trainer_with(
         name, lambda batch: seen.append(batch) or everything(batch), lambda batch: batch.xy_i[:, 0] < 20
@@ -70,7 +70,7 @@ def test_matches_are_drawn_in_proportion_to_their_weights():
 
 @pytest.mark.slow
 def test_a_replayed_graph_sees_the_step_and_the_resting_bijection_no_loss(monkeypatch):
-    monkeypatch.setattr("everypoint.motion.layers.couplings.COMPILED", ())
+    monkeypatch.setattr("everypoint.motion.backends.cpu.backend.LOOPS", {})
     plain, captured = (trainer_with("omnimotion-fast", lambda batch: batch.step * error(batch)) for _ in range(2))
     recorded(captured)
     for step in (0, 1, 2, 3, 4, 12):

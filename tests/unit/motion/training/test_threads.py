@@ -5,7 +5,7 @@ import threading
 import pytest
 
 from everypoint.base.host.threads import thread_limit
-from everypoint.motion.layers.parts import PART, in_parts
+from everypoint.motion.backends.cpu.parts import PART, in_parts
 from tests.unit.motion.training.made import same_state
 from tests.unit.supervision.long_tracks.made import trained
 

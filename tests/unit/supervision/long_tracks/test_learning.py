@@ -7,11 +7,9 @@ import pytest
 import torch
 import torch.nn.functional as F
 
-from everypoint.config.models import Lattice
 from everypoint.config.presets import load_preset
 from everypoint.motion.files import load_model, save_model
 from everypoint.motion.inference.readout import depth_map, model_tracks
-from everypoint.motion.lattice import model as lattice
 from everypoint.motion.training import surface as surfaces
 from everypoint.motion.training.batches import SamplingRun
 from everypoint.motion.training.track_sampler import TrackSampler
@@ -85,33 +83,6 @@ def test_a_prior_decides_the_first_depth():
     assert (np.diff(depth_map(run.model, 3, (4, 6)), axis=1) > 0).all()
     assert "depth_prior" in run.step(0)
     assert "depth_prior" not in made.trainer("motion-model", prior=(np.ones((FRAMES, 1, 1)), None)).step(0)
-
-
-def test_compiled_lattices_agree_with_torch(monkeypatch):
-    generator, found = torch.Generator().manual_seed(0), []
-    chain = lattice.LatticeBijection(5, Lattice(side=9))
-    for parameter in chain.parameters():
-        parameter.data = 0.1 * torch.randn(parameter.shape, generator=generator)
-    points = (2.6 * torch.rand(300, 3, generator=generator, dtype=torch.float64) - 1.3).requires_grad_()  # also outside
-    (i, j), weight = torch.randint(5, (2, 300), generator=generator), torch.randn(300, 3, generator=generator)
-    for devices in (("cpu",), ()):
-        monkeypatch.setattr("everypoint.motion.layers.couplings.COMPILED", devices)
-        parts = chain.frame_parts()
-        out = chain.local(chain.canonical(points, i, parts), j, parts)
-        found.append((out.detach(), *torch.autograd.grad((out * weight).sum(), (points, *chain.parameters()))))
-    assert not torch.equal(found[0][1], found[1][1])
-    for ours, theirs in zip(*found, strict=True):
-        assert (ours - theirs).norm() <= 1e-4 * theirs.norm()  # the loops keep float32
-
-
-@pytest.mark.parametrize("bad", [float("nan"), float("inf"), -1e300])
-def test_a_point_that_is_not_finite_is_never_an_index(bad):
-    chain, frame = lattice.LatticeBijection(2, Lattice(side=9)), torch.tensor([0, 1])
-    out = chain.canonical(
-        torch.tensor([[bad, bad, bad], [0.1, 0.2, 0.3]], dtype=torch.float64), frame, chain.frame_parts()
-    )
-    out[1].sum().backward()
-    assert out[1].tolist() == [0.1, 0.2, 0.3]
 
 
 def test_the_surface_moves_the_cells_that_it_reads_as_dense_rmsprop_would():

@@ -1,12 +1,12 @@
-"""The chain of Real-NVP couplings and its gradient as compiled loops, for training on a CPU.
+"""OmniMotion's chain of couplings and its gradient as compiled loops.
 
-:meth:`everypoint.motion.omnimotion.bijection.NvpBijection.couple` is the plain form. A few points at a time pass
-through a whole network, so its layers stay in the processor's cache. The backward pass computes them again, which is
-faster than storing them.
+:meth:`everypoint.motion.omnimotion.method.NvpBijection.couple` is the plain form. The backward pass computes the hidden
+layers again, which is faster than storing them.
 """
 
 import math
-from typing import Any, NamedTuple
+from collections.abc import Sequence
+from typing import Any, NamedTuple, override
 
 import numpy as np
 import torch
@@ -16,10 +16,14 @@ from torch.autograd.function import once_differentiable
 
 from everypoint.base.numerics.compiled import compiled, subroutine
 from everypoint.base.numerics.vectors import LANES, WIDE_LANES, larger, load, load_wide, store
-from everypoint.motion.layers.parts import PART, TILE, in_parts, part_count
-from everypoint.motion.layers.products import add_product
+from everypoint.motion.backends.cpu.parts import PART, TILE, in_parts, part_count, stops_of
+from everypoint.motion.backends.cpu.products import add_product
+from everypoint.motion.layers.couplings import Pass
+from everypoint.motion.omnimotion.method import LOG_SCALE_LIMIT, FrameParts, NvpBijection
+from everypoint.motion.omnimotion.networks import SLOPE, Conditioner, Periodic
 
 WAVES, SAVED = 6, 9  # saved per point and coupling: the start of the encoding, then three derivatives
+WIDEST = 128  # hidden layer that the loops take; oneDNN is faster for wider ones
 
 
 class Weights(NamedTuple):
@@ -217,6 +221,28 @@ def _backward(
             _encode_back(of_encoded, encoded, axis, some)
 
 
+def suits(chain: NvpBijection) -> bool:
+    """Whether the couplings are narrow, and have no network or encoding of a plug-in."""
+    block = chain.conditioners[0]
+    return type(block) is Conditioner and type(block.encode) is Periodic and block.last.in_features <= WIDEST
+
+
+def through(chain: NvpBijection, points: Tensor, passes: Sequence[Pass], parts: FrameParts) -> Tensor:
+    """Points [R, K, 3] after some passes through all couplings."""
+    frames = np.stack([frame.numpy().repeat(points.shape[1]) for frame, _ in passes])
+    route = Route(stops_of(chain.axes, passes), frames, np.float32(SLOPE), LOG_SCALE_LIMIT, chain.shift_limit)
+    each = map(_weights, chain.conditioners, parts.blocks)
+    weights = padded(Weights(*map(torch.stack, zip(*each, strict=True))))
+    return Couplings.apply(points.flatten(0, 1), route, *weights).view_as(points)
+
+
+def _weights(block: Any, parts: Tensor) -> Weights:
+    """The share of one coupling's conditioner, with all frames' parts [T, hidden]."""
+    middle = torch.stack([block.first.weight[:, block.code_features :], *(layer.weight for layer in block.middle)])
+    biases = torch.stack([block.point.bias, *(layer.bias for layer in block.middle)])
+    return Weights(block.point.weight.T, middle.mT, torch.cat([biases, parts]), block.last.weight, block.last.bias)
+
+
 def padded(weights: Weights) -> Weights:
     """The same networks as tensors, with zeros that fill the last vector of each hidden layer."""
     if not (more := -weights.first.shape[2] % WIDE_LANES):
@@ -237,6 +263,7 @@ class Couplings(torch.autograd.Function):
     """Points float64 [N, 3] after all stops of a route. ``weights`` are the result of :func:`padded`."""
 
     @staticmethod
+    @override
     def forward(ctx: Any, points: Tensor, route: Route, *weights: Tensor) -> Tensor:
         """Move the points."""
         arrays = Weights(*(tensor.detach().contiguous().numpy() for tensor in weights))
@@ -247,6 +274,7 @@ class Couplings(torch.autograd.Function):
 
     @staticmethod
     @once_differentiable
+    @override
     def backward(ctx: Any, grad: Tensor) -> tuple[Tensor | None, ...]:
         """Gradients of the points and of the weights. They need no more than single precision."""
         weights, route, saved = ctx.given

@@ -7,7 +7,7 @@ from rays, with OmniMotion's losses. Rays have samples only near the surface, so
 The bijection also learns slightly off the surface, because a field locates a surface only to within one sample.
 """
 
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, override
 
 import torch
 from torch import Tensor
@@ -15,13 +15,14 @@ from torch import Tensor
 from everypoint.base.artifacts.long_tracks import LongTracks
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.config.tracking.long_tracks import TrackLosses
-from everypoint.motion.omnimotion import objectives, rays
-from everypoint.motion.omnimotion.model import GUIDED, OmniMotionModel, Ray, Traced
-from everypoint.motion.omnimotion.track_mining import MiningTrackSampler
+from everypoint.motion.omnimotion.method import Ray, Traced, composite
 from everypoint.motion.omnimotion.training import frame_colours, freeze_codes
+from everypoint.motion.omnimotion.variants import track_objectives
+from everypoint.motion.omnimotion.variants.model import GUIDED, VariantModel
+from everypoint.motion.omnimotion.variants.track_mining import MiningTrackSampler
 from everypoint.motion.training import schedules
 from everypoint.motion.training.batches import Batch, mix, random_numbers
-from everypoint.motion.training.on_tracks import TrackTrainer, started
+from everypoint.motion.training.on_tracks import TrackTrainer, started, surface_terms
 from everypoint.motion.training.setup import Setup
 from everypoint.motion.training.surface import Surface
 from everypoint.motion.training.track_sampler import TrackSampler
@@ -46,12 +47,12 @@ class Given(NamedTuple):
 class FieldTrackTrainer(TrackTrainer):
     """Also takes ``images`` uint8 [T, H, W, 3], the working frames, on the device of the model."""
 
-    model: OmniMotionModel
+    model: VariantModel
     at_once, held_out_matches = 1024, 512  # rays have many samples
 
     def __init__(
         self,
-        model: OmniMotionModel,
+        model: VariantModel,
         sampler: TrackSampler,
         surface: Surface,
         losses: TrackLosses,
@@ -65,6 +66,7 @@ class FieldTrackTrainer(TrackTrainer):
         self._mines = isinstance(sampler, MiningTrackSampler)
         self._begins = [0, *(schedules.step_of(sum(SHARES[: k + 1]), options.steps) for k in range(2)), options.steps]
 
+    @override
     def plan(self, step: int) -> StepSettings:
         """Rates, and the phase. Each phase has its own cosine."""
         self._phase = phase = (step >= self._begins[1]) + (step >= self._begins[2])
@@ -73,6 +75,7 @@ class FieldTrackTrainer(TrackTrainer):
         frozen = [True] if self.model.bijection.codes_frozen else []
         return StepSettings(self._scaled(rate), {}, (phase == 1, phase == 2, *frozen))
 
+    @override
     @torch.no_grad()
     def before(self, step: int) -> None:
         """Before the second phase, let the surface guide the rays, and lay the grid of opacities around it."""
@@ -87,6 +90,7 @@ class FieldTrackTrainer(TrackTrainer):
     def _surface_of(self, batch: Batch) -> Tensor:
         return self.middle + self.unit * self.surface.at(self.surface.corners(batch.xy_i, batch.i))
 
+    @override
     def draw(self, step: int) -> Given:
         """The batches of a step, with the positions of the samples."""
         count, samples = self.sampler.count // POINTS_PER_RAY, self.model.samples
@@ -100,11 +104,13 @@ class FieldTrackTrainer(TrackTrainer):
         """Whether this step uses hard mining. The second phase does not: the field must learn the whole surface."""
         return self._mines and not self._begins[1] <= step < self._begins[2]
 
+    @override
     def note(self, given: Given, error: Tensor | None) -> None:
         """Update the running means of the errors."""
         if error is not None:
             self.sampler.fold(given.points, error)
 
+    @override
     def after(self, step: int) -> None:
         """Update the weights of the hard mining if this step is due."""
         if self._mines_in(step):
@@ -112,60 +118,63 @@ class FieldTrackTrainer(TrackTrainer):
 
     @torch.no_grad()
     def _surface_errors(self, batch: Batch) -> Tensor:
-        parts = self._parts()
+        parts = self.model.frame_parameters()
         pieces = map(Batch, *(values.split(self.at_once) for values in batch))
         predicted = torch.cat([TrackTrainer.predicted(self, piece, parts) for piece in pieces])
         return (predicted - batch.xy_j).norm(dim=-1)
 
+    @override
     def losses(self, given: Given, plan: StepSettings) -> tuple[dict[str, Tensor], Tensor | None]:
         """Weighted loss terms (scalars) of the step's phase, and with hard mining the errors [B] of its points."""
         field_alone, together = plan.flags[:2]
         if field_alone:
             return self._field_terms(given.rays, given.places), None
-        parts = self._parts()
+        parts = self.model.frame_parameters()
         points = self.surface_points(given.points, parts, given.off)
-        terms = objectives.fast_surface(points, given.points, self.weights)
+        terms = surface_terms(points, given.points, self.weights)
         error = (points.xy.detach() - given.points.xy_j).norm(dim=-1) if self._mines else None
         return (terms | self._ray_terms(given.rays, given.places, parts) if together else terms), error
 
+    @override
     def learns_motion(self, plan: StepSettings) -> bool:
         """False in the second phase, in which the bijection rests."""
         return not plan.flags[0]
-
-    def _parts(self) -> Any:
-        return self.model.frame_parameters()._replace(compiled=True)
 
     def _field_terms(self, batch: Batch, places: Tensor) -> dict[str, Tensor]:
         beside = (2 * places[:, :2] - 1) * (SCATTER * max(self.model.frame_size))  # tracks alone leave gaps
         batch = batch._replace(xy_i=batch.xy_i + beside)
         with torch.no_grad():
-            depths, local, canonical = self.model.samples_of(batch.xy_i, batch.i, self._parts(), places)
+            depths, local, canonical = self.model.samples_of(batch.xy_i, batch.i, self.model.frame_parameters(), places)
         colours, alpha = self.model.field(canonical.float())
         weights = self.model.weights_of(alpha)
-        return self._rendering_terms(batch, Ray(depths, local, canonical, weights, rays.composite(weights, colours)))
+        return self._rendering_terms(batch, Ray(depths, local, canonical, weights, composite(weights, colours)))
 
     def _rendering_terms(self, batch: Batch, ray: Ray | Traced) -> dict[str, Tensor]:
         colours = frame_colours(self._images, batch.xy_i, batch.i)
-        return objectives.fast_field(self.model, ray, colours, self._surface_of(batch))
+        return track_objectives.field_terms(self.model, ray, colours, self._surface_of(batch))
 
     def _ray_terms(self, batch: Batch, places: Tensor, parts: Any) -> dict[str, Tensor]:
         traced = self.model.trace(batch.xy_i, batch.i, batch.j, parts, places)
-        terms = objectives.fast_rays(self.model, batch, traced, parts, self.weights.scale)
+        terms = track_objectives.ray_terms(self.model, batch, traced, parts, self.weights.scale)
         return terms | self._rendering_terms(batch, traced)
 
+    @override
     def predicted(self, batch: Batch, parts: Any) -> Tensor:
         """Predicted points [R, 2]: from the surface in the first phase, and from the model's rays later."""
         return Trainer.predicted(self, batch, parts) if self._phase else super().predicted(batch, parts)
 
+    @override
     def state(self) -> dict[str, Any]:
         """Also the phase, on which the model's guide depends if no step is left."""
         return super().state() | {"field_phase": self._phase}
 
+    @override
     def load_state(self, state: dict[str, Any]) -> None:
         """Restore a :meth:`state`."""
         super().load_state(state)
         self._phase = state.get("field_phase", 0)
 
+    @override
     def write_depth_maps(self) -> None:
         """Copy the surface into the rays' guide, in the first phase only: later the field depends on that guide."""
         if not self._phase and self.model.guide is not None:

@@ -1,12 +1,12 @@
-"""CaDeX++'s chain of couplings and its gradient as compiled loops, for training on a CPU.
+"""CaDeX++'s chain of couplings and its gradient as compiled loops.
 
-:meth:`everypoint.motion.cadex.bijection.Bijection.couple` is the plain form, and :mod:`.monotone` has the formulas of
-the piecewise-linear function. ``block`` is the arrays of a ``BlockWeights``, whose widths are multiples of ``LANES``. A
-few points at a time pass through the whole network, so its layers stay in the processor's cache. Threads share out
-the points, and then the couplings, whose tables are too large for one gradient per part of the batch.
+:meth:`everypoint.motion.cadex.method.CadexBijection.couple` is the plain form. ``block`` is the :func:`padded` arrays
+of one coupling. Threads share out the points, and then the couplings, whose tables are too large for one gradient per
+part of the batch.
 """
 
-from typing import Any, NamedTuple
+from collections.abc import Sequence
+from typing import Any, NamedTuple, override
 
 import numpy as np
 import torch
@@ -18,7 +18,9 @@ from everypoint.base.host.threads import for_each
 from everypoint.base.numerics.compiled import compiled, inlined, subroutine
 from everypoint.base.numerics.reproducible import subnormals_flushed
 from everypoint.base.numerics.vectors import LANES, larger, load, store, total, zeros
-from everypoint.motion.layers.parts import PART, TILE, in_parts, part_count
+from everypoint.motion.backends.cpu.parts import PART, TILE, in_parts, part_count, stops_of
+from everypoint.motion.cadex.method import SLOPE, CadexBijection, Parts
+from everypoint.motion.layers.couplings import Pass
 
 ONE, HALF, ZERO = np.float32(1), np.float32(0.5), np.float32(0)
 SATURATED = np.float32(9)  # from which tanh is 1 in single precision
@@ -317,7 +319,23 @@ def _backward(
                     of_points[k + (k >= axis), first + n] += of_kept[n, k]
 
 
-def padded(table: Tensor, middle: Tensor, middle_bias: Tensor, last: Tensor, last_bias: Tensor) -> list[Tensor]:
+def suits(chain: CadexBijection) -> bool:
+    """The loops take every size of the networks."""
+    return True
+
+
+def through(chain: CadexBijection, points: Tensor, passes: Sequence[Pass], parts: Parts) -> Tensor:
+    """Points [N, 3] after some passes through all couplings."""
+    each = (padded(table, *middle, *last) for table, (middle, last) in parts)
+    weights = [torch.stack(of_blocks) for of_blocks in zip(*each, strict=True)]
+    layout = Layout(chain.resolutions, tuple(range(weights[0].shape[2] // LANES)))
+    first_time = sum(size * size for size in chain.resolutions)  # in a table, the times follow the planes
+    times = np.stack([frame.numpy() for frame, _ in passes]) + first_time
+    route = Route(stops_of(chain.axes, passes), times, layout, chain.guard, np.float32(SLOPE))
+    return Couplings.apply(points.T, route, *weights).T
+
+
+def padded(table: Tensor, middle: Tensor, middle_bias: Any, last: Tensor, last_bias: Any) -> list[Tensor]:
     """The same network with zeros that fill the last vector of both hidden layers."""
     second, first = (-width % LANES for width in middle.shape)
     table, middle = F.pad(table, (0, first)) if first else table, F.pad(middle, (0, first, 0, second))
@@ -328,6 +346,7 @@ class Couplings(torch.autograd.Function):
     """Points [3, N] after all stops of a route. ``weights`` are the :func:`padded` tensors, stacked over the blocks."""
 
     @staticmethod
+    @override
     def forward(ctx: Any, points: Tensor, route: Route, *weights: Tensor) -> Tensor:
         """Move the points."""
         moved, arrays = points.numpy().copy(), tuple(tensor.detach().numpy() for tensor in weights)
@@ -339,6 +358,7 @@ class Couplings(torch.autograd.Function):
 
     @staticmethod
     @once_differentiable
+    @override
     def backward(ctx: Any, grad: Tensor) -> tuple[Tensor | None, ...]:
         """Gradients of the points and of the weights. They need no more than single precision."""
         weights, route, saved = ctx.given

@@ -1,16 +1,18 @@
-"""The chain of lattice couplings and its gradient as compiled loops, for a CPU.
+"""The chain of lattice couplings and its gradient as compiled loops.
 
 :meth:`everypoint.motion.lattice.model.LatticeBijection.couple` is the plain form.
 """
 
 import math
-from typing import Any
+from collections.abc import Sequence
+from typing import Any, override
 
 import numpy as np
 import torch
 from torch import Tensor
 
 from everypoint.base.numerics.compiled import compiled
+from everypoint.motion.layers.couplings import Chain, Pass
 
 SAVED = 10  # numbers per point and coupling that the gradient needs
 
@@ -66,10 +68,23 @@ def _backward(
             grad[n, axis] = given * scale
 
 
+def suits(chain: Chain) -> bool:
+    """The loops take every size of the lattices."""
+    return True
+
+
+def through(chain: Chain, points: Tensor, passes: Sequence[Pass], parts: Tensor) -> Tensor:
+    """Points [N, 3] after some passes through all couplings."""
+    for frame, inverse in passes:
+        points = Couplings.apply(points, frame, parts, chain.axes, inverse)
+    return points
+
+
 class Couplings(torch.autograd.Function):
     """Points [N, 3] of frames [N] after all couplings of a table [B, T, R, R, 2], or after their inverses."""
 
     @staticmethod
+    @override
     def forward(ctx: Any, points: Tensor, frames: Tensor, table: Tensor, axes: list[int], inverse: bool) -> Tensor:
         """Move the points."""
         route = np.array(list(enumerate(axes))[:: -1 if inverse else 1])
@@ -80,6 +95,7 @@ class Couplings(torch.autograd.Function):
         return moved
 
     @staticmethod
+    @override
     def backward(ctx: Any, *grads: Tensor) -> tuple[Tensor | None, ...]:
         """Gradients of the points and of the table."""
         grad, of_table = grads[0].clone(memory_format=torch.contiguous_format), torch.zeros(ctx.shape)

@@ -5,8 +5,8 @@ import torch
 
 from everypoint.base.numerics import reproducible
 from everypoint.base.numerics.reproducible import threads
-from everypoint.motion.layers.linear import by_rays, dense, plain, weight_gradient
-from everypoint.motion.omnimotion.networks import GaborNet
+from everypoint.motion.backends.cpu.layers import dense, weight_gradient
+from everypoint.motion.layers.linear import dense as plain
 
 needs_onednn = pytest.mark.skipif(not reproducible.fast(torch.ones(1)), reason="this build of torch has no oneDNN")
 
@@ -103,49 +103,3 @@ def test_equal_bits_for_any_number_of_threads(inputs, outputs):
 
 def test_empty_input():
     assert dense(torch.zeros(0, 4, 3), drawn(5, 3)).shape == (0, 4, 5)
-
-
-# ------------------------------------------------------------------------------------------------ rays in turn
-
-
-@pytest.mark.parametrize(
-    ("shape", "device", "sizes"),
-    [
-        ((9000, 1, 3), "cpu", [2048] * 4 + [808]),
-        ((3, 4000, 3), "cpu", [1] * 3),  # never none
-        ((1000, 32, 3), "meta", [1000]),  # only a CPU has such a cache
-    ],
-)
-def test_rays_of_a_part_fit_the_cache(shape, device, sizes):
-    found = []
-    by_rays(lambda values: (found.append(len(values)), values)[1], torch.empty(shape, device=device))
-    assert found == sizes
-
-
-@pytest.mark.slow_repeats
-@pytest.mark.parametrize("rays", [0, 1, 64, 65, 150])
-def test_rays_in_turn_are_the_rays_at_once(rays):
-    sizes = []
-
-    def network(values, part):
-        sizes.append(len(values))
-        return values * 2 + part[:, None]
-
-    values, part = drawn(rays, 32, 3), drawn(rays, 3, seed=1)
-    assert torch.equal(by_rays(network, values, part), values * 2 + part[:, None])
-    assert sizes == [64] * (rays // 64) + [rays % 64] * (rays % 64 > 0 or rays == 0)
-
-
-# ------------------------------------------------------------------------------------------------ Gabor filters
-
-
-@pytest.mark.parametrize("inputs, rows", [(1, 9), (3, 40)])
-def test_gabor_net_and_its_gradients_are_those_of_plain_torch(inputs, rows):
-    made = GaborNet(inputs, 24, 2, 4, 3.0, torch.Generator().manual_seed(0))
-    x, like = drawn(rows, inputs, seed=1).requires_grad_(), drawn(rows, 4, seed=2)
-    found = [out := made(x), *torch.autograd.grad((out * like).sum(), [x, *made.parameters()])]
-    made.double()
-    x = x.detach().double().requires_grad_()
-    expected = [out := made(x), *torch.autograd.grad((out * like).sum(), [x, *made.parameters()])]
-    for a, b in zip(found, expected, strict=True):
-        assert (a - b).norm() < 1e-4 * b.norm()  # the sines' arguments reach some hundreds

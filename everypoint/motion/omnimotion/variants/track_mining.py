@@ -5,6 +5,7 @@ would change the preset under the same key.
 """
 
 from collections.abc import Callable
+from typing import override
 
 import torch
 from torch import Tensor
@@ -63,8 +64,10 @@ class MiningTrackSampler(TrackSampler):
         column = rows % self._span
         return self._batch(rows, torch.where(column + 1 < self._span, column + 1, column - 1))
 
+    @override
     def state(self) -> dict[str, Tensor]:
         return self._errors.state()
 
+    @override
     def load_state(self, state: dict[str, Tensor]) -> None:
         self._errors.load_state(state)

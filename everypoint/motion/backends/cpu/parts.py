@@ -4,14 +4,28 @@ A batch has fixed parts. Each part adds up its own gradient of the weights, and 
 """
 
 import itertools
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
+
+import numpy as np
 
 from everypoint.base.host.threads import for_each, thread_count
 from everypoint.base.numerics.reproducible import subnormals_flushed
+from everypoint.motion.layers.couplings import Pass
 
 TILE = 64  # points whose hidden layers fit a processor's first cache
 PART = 8 * TILE  # points
+
+
+def stops_of(axes: Sequence[int], passes: Sequence[Pass]) -> np.ndarray:
+    """The couplings [S, 4] of some passes in their order: block, axis, whether it is inverted, and pass."""
+    blocks = list(enumerate(axes))
+    rows = [
+        (block, axis, inverse, number)
+        for number, (_, inverse) in enumerate(passes)
+        for block, axis in (reversed(blocks) if inverse else blocks)
+    ]
+    return np.array(rows, np.int64)
 
 
 def part_count(points: int) -> int:
