@@ -5,7 +5,7 @@ SHELL := bash
 
 # Not 3.15, for which h5py and numexpr have no build yet. The extra `all` needs both.
 PYTHON_VERSION := $(shell cat .python-version)
-PYTHON ?= python$(PYTHON_VERSION)
+PYTHON ?= python3
 THREADS ?= 2
 BIN := .venv/bin
 # 12: a torch for drivers 525 to 579 and for the V100. .venv keeps the choice, so later commands need not repeat it.
@@ -13,7 +13,6 @@ TORCH_CUDA ?= $(if $(wildcard .venv/stamp-cuda12),12,13)
 $(if $(filter 12 13,$(TORCH_CUDA)),,$(error TORCH_CUDA must be 12 or 13, not '$(TORCH_CUDA)'))
 OLDER_TORCH := $(if $(filter 12,$(TORCH_CUDA)),requirements-cuda12.lock)
 NO_ARM_BUILD := on ARM, the torch of TORCH_CUDA=12 has no CUDA; run make venv, then install a build from pytorch.org into .venv
-OTHER_PYTHON := make needs Python $(PYTHON_VERSION), and $(PYTHON) is missing or another version. Install it, for example with 'uv python install $(PYTHON_VERSION)', or run: make PYTHON=/path/to/python$(PYTHON_VERSION)
 STAMP := .venv/stamp$(if $(OLDER_TORCH),-cuda12)
 # Marks the entries of a lock file that belong to a build of torch.
 MARK_TORCH := /^[a-z0-9]/ {torch = /^(torch==|torchvision==|triton==|nvidia-|cuda-)/}
@@ -121,7 +120,7 @@ lock-cuda12:
 	    --generate-hashes --no-annotate | awk '$(MARK_TORCH) torch'; } > requirements-cuda12.lock
 
 clean: ## Remove the demo's files and caches; results/, videos/, .snakemake and .venv stay.
-	@rm -rf demo/first-tracks.mp4 demo/results demo/videos .pytest_cache .ruff_cache build *.egg-info
+	@rm -rf demo/first-tracks.mp4 demo/.first-tracks.mp4.everypoint demo/results demo/videos .pytest_cache .ruff_cache build *.egg-info
 	@find . -name __pycache__ -type d -not -path "./.venv*" -prune -exec rm -rf {} +
 
 distclean: clean ## As clean, and remove .venv too.
@@ -131,12 +130,11 @@ venv: $(STAMP) ## Make or refresh .venv and do nothing else.
 
 # Everything comes by hash from requirements.lock, uv included; nothing that is not pinned is fetched.
 $(STAMP): requirements.lock $(OLDER_TORCH) pyproject.toml .python-version
-	@$(PYTHON) --version 2>&1 | grep -q '^Python $(PYTHON_VERSION)\.' || { echo "$(OTHER_PYTHON)" >&2; exit 1; }
 	@$(if $(and $(OLDER_TORCH),$(filter aarch64,$(shell uname -m))),$(error $(NO_ARM_BUILD)))
-	@echo "everypoint: installing into .venv (about $(if $(OLDER_TORCH),9,8) GB; half a minute to some minutes)"
 	@# The libraries of CUDA 12 and 13 share file names, so a change of the build starts from scratch.
 	@$(if $(filter-out $@,$(wildcard .venv/stamp .venv/stamp-cuda12)),rm -rf .venv)
-	@$(BIN)/python$(PYTHON_VERSION) -m pip --version >/dev/null 2>&1 || $(PYTHON) -m venv --clear .venv
+	@$(BIN)/python$(PYTHON_VERSION) -m pip --version >/dev/null 2>&1 || bash envs/empty_venv.sh "$(PYTHON)"
+	@echo "everypoint: installing into .venv (about $(if $(OLDER_TORCH),9,8) GB; half a minute to some minutes)"
 	@$(PRINT_LOCK) > .venv/all.lock
 	@awk '/^[a-z0-9]/ {part = /^uv==/ ? "uv" : "rest"} part {print > (".venv/" part ".lock")}' .venv/all.lock
 	@if $(PIP) --require-hashes -r .venv/uv.lock; then \

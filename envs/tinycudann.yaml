@@ -1,5 +1,6 @@
 # torch.yaml for fits with `model.nvp.hash_grid: tinycudann`. conda-forge has compiled that package for its own torch.
 # On a machine without an NVIDIA driver, such as a login node, set CONDA_OVERRIDE_CUDA=12.9 to build this.
+# These versions are unconfirmed: they follow conda-forge's recipe, but this file has never been solved.
 channels:
   - conda-forge
   - nodefaults

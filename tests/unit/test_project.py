@@ -182,15 +182,56 @@ def test_quick_and_slow_tests_are_selected_from_the_same_folders(tmp_path):
     assert [command[2] for command in commands] == ["not slow", "slow", ""]
 
 
-@pytest.mark.parametrize("version", ["3.11.7", "3.15.1", None])
-def test_another_python_or_none_is_explained_and_nothing_is_made(tmp_path, version):
-    other = tmp_path / "other-python"
-    if version:
-        other.write_text(f"#!/bin/sh\necho Python {version}\n")
-        other.chmod(0o755)
-    done = make(tmp_path, "venv", f"PYTHON={other}")
-    assert done.returncode != 0
-    assert f"make needs Python 3.14, and {other} is missing or another version. Install it" in done.stderr
+NEWER_PYTHON = """#!/bin/bash
+case $1$2 in
+--version) echo Python 3.15.1 ;;
+-mvenv) mkdir -p "$4/bin" && cp "$0" "$4/bin/python" && cp "${0%/*}/../uv" "$4/bin/uv" ;;
+-mpip) [[ $* = *--require-hashes* && $(grep -c == "${@: -1}") = 1 ]] && grep -q ^uv== "${@: -1}" ;;
+*) exit 2 ;;
+esac
+"""
+UV = """#!/bin/bash
+case $1$2 in
+pythonfind) [ "${@: -1}" = 3.14 ] && cat installed ;;
+pythoninstall) [ "${@: -1}" = 3.14 ] && cp downloadable installed ;;
+*) exit 2 ;;
+esac
+"""
+
+
+def empty_venv(folder, compiler="true", **files):
+    """Run the first step of `make venv` with only Python 3.15 on the path. `files` name the Pythons that uv knows."""
+    (programs := folder / "bin").mkdir()
+    for name in ("bash", "awk", "cat", "cp", "grep", "mkdir", "rm"):
+        (programs / name).symlink_to(shutil.which(name))
+    for path, text in {programs / "python3": NEWER_PYTHON, folder / "uv": UV}.items():
+        path.write_text(text)
+        path.chmod(0o755)
+    for name, python in files.items():
+        (folder / name).write_text(python)
+    for name in (".python-version", "requirements.lock"):
+        shutil.copy(ROOT / name, folder)
+    command, environment = ["bash", ROOT / "envs/empty_venv.sh", "python3"], {"PATH": str(programs), "CC": compiler}
+    return subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("known", ["installed", "downloadable"])
+def test_uv_provides_the_missing_python(tmp_path, known):
+    done = empty_venv(tmp_path, **{known: sys.executable})
+    assert done.returncode == 0, done.stderr
+    assert "version = 3.14." in (tmp_path / ".venv/pyvenv.cfg").read_text()
+    assert not (tmp_path / "build/uv").exists()
+
+
+@pytest.mark.parametrize(
+    ("given", "cure"),
+    [({}, "PYTHON=/path/to/python3.14"), ({"installed": sys.executable, "compiler": "no-gcc -O"}, "apt install gcc")],
+)
+def test_a_missing_python_or_compiler_gets_its_cure_and_nothing_is_made(tmp_path, given, cure):
+    done = empty_venv(tmp_path, **given)
+    assert done.returncode == 1
+    assert cure in done.stderr.splitlines()[-1]
     assert not (tmp_path / ".venv").exists()
 
 

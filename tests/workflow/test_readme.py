@@ -48,6 +48,7 @@ def test_two_commands_lead_to_the_demos_report(clone):
     assert re.search(r"^ +report +\S*demo.results.report.html$", printed, re.MULTILINE), printed
     page = (clone / "demo/results/report.html").read_text("utf-8")
     assert all(name in page for name in ("bikes", "quick", "omnimotion-fast", "cadex-fast"))
+    assert run(["git", "status", "--porcelain"], clone, clone) == ""
 
 
 def test_the_workflow_tracks_the_videos_of_a_folder(clone, tmp_path):
