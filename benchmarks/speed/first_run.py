@@ -76,11 +76,10 @@ def main() -> None:
     heading = provenance()
     with ProcessPoolExecutor(len(commits), max_tasks_per_child=1) as pool:
         timings = list(pool.map(first_run, [given.target] * len(commits), commits, logs))
-    rows = [
-        [commit, *("" if value is None else f"{value:.0f}" for value in timing)]
-        for commit, timing in zip(commits, timings, strict=True)
-    ]
-    header = ["clone of", "exit status", "processor seconds", "elapsed seconds", "first tracks after"]
+    rows = [["" if value is None else f"{value:.0f}" for value in timing] for timing in timings]
+    header = ["exit status", "processor seconds", "elapsed seconds", "first tracks after"]
+    if given.other:
+        header, rows = ["clone of", *header], [[commit, *row] for commit, row in zip(commits, rows, strict=True)]
     print(heading, markdown(header, rows), sep="\n\n")
     if any(timing.status for timing in timings):
         sys.exit(f"make {given.target} has failed, so these times do not count; see {LOGS}")

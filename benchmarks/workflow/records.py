@@ -5,7 +5,9 @@ import io
 import platform
 import re
 import subprocess
+import sys
 from collections.abc import Iterable
+from importlib.metadata import version
 from pathlib import Path
 
 import everypoint
@@ -13,7 +15,7 @@ from benchmarks.workflow.suites import BENCHMARKS
 from everypoint.base.artifacts import atomic
 
 RESULTS = BENCHMARKS / "results"
-ORIGIN = ("version", "commit", "processor", "weights", "digest")  # the last columns of each row
+ORIGIN = ("version", "commit", "processor", "libraries", "weights", "digest")  # the last columns of each row
 
 Row = dict[str, str]
 
@@ -52,8 +54,19 @@ def processor() -> str:
     return names[0] if names else platform.processor() or platform.machine()
 
 
+def libraries() -> str:
+    """The releases of Python, torch and OpenCV, which change the last bits of tracks."""
+    torch, opencv = (".".join(version(name).split(".")[:2]) for name in ("torch", "opencv-python-headless"))
+    return f"Python {sys.version_info.major}.{sys.version_info.minor} with torch {torch} and OpenCV {opencv}"
+
+
 def origin() -> Row:
-    """The version, the commit and the processor. A plus sign marks uncommitted changes to the package."""
+    """The version, the commit, the processor and the libraries. A plus sign marks uncommitted changes."""
     commit = git("rev-parse", "--short=8", "HEAD").decode().strip()
     mark = "+" if git("status", "--porcelain", "everypoint") else ""
-    return {"version": everypoint.__version__, "commit": commit + mark, "processor": processor()}
+    return {
+        "version": everypoint.__version__,
+        "commit": commit + mark,
+        "processor": processor(),
+        "libraries": libraries(),
+    }

@@ -95,12 +95,14 @@ def _with_origins(header: list[str], lines: list[tuple[list[str], list[Row]]]) -
     every = [row for _, rows in lines for row in rows]
     if not every:
         return "This has not been measured yet."
-    versions, commits, processors = (distinct(every, column) for column in ("version", "commit", "processor"))
+    versions, commits, processors, libraries = (distinct(every, column) for column in ORIGIN[:4])
     if "," in versions:
         table = markdown([*header, "version"], [[*cells, distinct(rows, "version")] for cells, rows in lines])
     else:
         table = markdown(header, [cells for cells, _ in lines])
-    return f"{table}\n\n<sub>Measured with version {versions} (commit {commits}) on {processors}.</sub>"
+    return (
+        f"{table}\n\n<sub>Measured with version {versions} (commit {commits}) on {processors}, under {libraries}.</sub>"
+    )
 
 
 def definitions() -> dict[str, Table]:

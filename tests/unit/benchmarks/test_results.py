@@ -36,6 +36,7 @@ def test_every_measurement_is_shown_and_every_row_has_its_origin():
         assert path.name.partition(".")[0] in catalogue().measurements
         for row in read_rows(path):
             assert row.get("source") or (row["version"] and row["commit"] and row["processor"]), path.name
+            assert row.get("source") or row["libraries"], path.name
 
 
 def test_the_list_names_only_what_exists():
@@ -50,7 +51,7 @@ def test_the_list_names_only_what_exists():
 
 def test_a_table_pools_counts_and_names_the_version_of_each_line(tmp_path):
     rows = [("a", "x", 1, 1, "2"), ("a", "y", 0, 3, "2"), ("b", "x", 1, 2, "1")]
-    names, origin = ("tracker", "clip", "hits", "tries", "version"), {"commit": "c", "processor": "p"}
+    names, origin = ("tracker", "clip", "hits", "tries", "version"), {"commit": "c", "processor": "p", "libraries": "l"}
     write_rows(tmp_path / "s.csv", [dict(zip(names, row)) | origin for row in rows])
     columns = [{"title": "mean"}, {"title": "pooled", "per": "tries", "times": 100}, {"title": "y", "clips": ["y"]}]
     table = tables.Table(suite="s", columns=[column | {"value": "hits"} for column in columns])

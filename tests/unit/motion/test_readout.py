@@ -10,7 +10,7 @@ from everypoint.motion.inference import readout as rays_room
 from everypoint.motion.inference.readout import model_tracks, points_at_once
 from everypoint.trackers.base import TrackInputs, track
 from tests.unit.motion.cadex import made_cadex
-from tests.unit.motion.omnimotion.made_rays import SIZE, omnimotion, parallax, pixels, still
+from tests.unit.motion.omnimotion.made_rays import SIZE, omnimotion, options, parallax, pixels, still
 
 FRAMES = 5
 
@@ -90,7 +90,7 @@ def test_thin_things_in_front_hide_by_the_threshold_alone():
     made = parallax([0.0, 0.6], opacity=0.5)  # four samples of one half each: 0.94 of the light is stopped
     queries = np.array([[0, 26.0, 11.0]], np.float32)
     assert model_tracks(made, queries).visible[1, 0]
-    made.opacity = 0.8
+    made.options = options("field", field={"samples": 32, "occlusion_th": 0.8})
     assert not model_tracks(made, queries).visible[1, 0]
 
 
