@@ -64,9 +64,5 @@ def origin() -> Row:
     """The version, the commit, the processor and the libraries. A plus sign marks uncommitted changes."""
     commit = git("rev-parse", "--short=8", "HEAD").decode().strip()
     mark = "+" if git("status", "--porcelain", "everypoint") else ""
-    return {
-        "version": everypoint.__version__,
-        "commit": commit + mark,
-        "processor": processor(),
-        "libraries": libraries(),
-    }
+    code = {"version": everypoint.__version__, "commit": commit + mark}
+    return code | {"processor": processor(), "libraries": libraries()}

@@ -100,9 +100,8 @@ def _with_origins(header: list[str], lines: list[tuple[list[str], list[Row]]]) -
         table = markdown([*header, "version"], [[*cells, distinct(rows, "version")] for cells, rows in lines])
     else:
         table = markdown(header, [cells for cells, _ in lines])
-    return (
-        f"{table}\n\n<sub>Measured with version {versions} (commit {commits}) on {processors}, under {libraries}.</sub>"
-    )
+    footer = f"Measured with version {versions} (commit {commits}) on {processors}, under {libraries}."
+    return f"{table}\n\n<sub>{footer}</sub>"
 
 
 def definitions() -> dict[str, Table]:

@@ -39,7 +39,8 @@ class ImportedCadex(CadexModel):
         low, high = tensors["deform_mlp.bound"].double()
         self.box_centre, self.box_half = (low + high) / 2, (high - low) / 2
         self.camera = Pinhole(given.size, given.fov) if given.perspective else Orthographic(given.size)
-        self._centre_px, self._depth_error = 0.5 if given.perspective else 0.0, given.depth_err
+        self._centre_px = 0.5 if given.perspective else 0.0
+        self._depth_error = given.depth_err
 
     @override
     def new_bijection(self, generator: torch.Generator) -> CadexBijection:
@@ -77,7 +78,7 @@ def _load_bijection(chain: Any, tensors: Tensors) -> None:
 
 
 class NearestNodes(DepthCells):
-    """Depth maps whose outer nodes lie on the outer pixels."""
+    """Depth maps whose outer nodes lie on the outer pixels. They serve for inference only."""
 
     @override
     def forward(self, xy: Tensor, frame: Tensor) -> Tensor:

@@ -3,8 +3,8 @@
 Values that do not count are multiplied by zero instead of being removed. Shapes are therefore fixed, and the host never
 waits for the device. Where the paper leaves a choice:
 
-* If frame j hides a point, its depth differs from the visible surface there. Depth terms therefore use only ``seen``
-  points. Means are taken over the points that count.
+* If frame j hides a point, its depth differs from the visible surface there. Depths of the flow's matches therefore
+  count only for ``seen`` points. Means are taken over the points that count.
 * The gradient of |.| of a difference vector at zero is zero.
 """
 

@@ -4,8 +4,11 @@ A pixel of frame i is lifted with its depth, mapped linearly into the scene box,
 into frame j, mapped back, and projected. Coordinates are float64, so that a round trip is exact for any weights. The
 networks run in float32.
 
-This file follows the paper's section 3. ``networks`` has the layers, and ``losses`` the formulas of the terms. **To add
-a loss**, give it a term in :func:`objective`, and a weight of the same name in ``training.cadex_weights``.
+This file follows the paper's section 3. ``networks`` has the layers, and ``losses`` the formulas of the terms. The
+long-range matches of section 3.4 come from ``everypoint.supervision.sources.mutual``.
+
+**To add a loss**, give it a term in :func:`_dense_terms`, an option in :class:`everypoint.config.models.CadexLosses`,
+and an entry in ``training.cadex_weights``.
 """
 
 import math
@@ -304,11 +307,12 @@ def objective(model: CadexModel, prior: Tensor, dense: Batch, long: Batch | None
     """The terms of the loss, by the names of their weights, for the flow's matches and long-range ones.
 
     ``prior`` are the depth maps before training. With ``cut_outliers``, long-range matches far from the median error do
-    not count.
+    not count. The trainer minimises the weighted sum of the terms.
     """
     batch = dense if long is None else Batch(*map(torch.cat, zip(dense, long, strict=True)))  # one pass for both
     depths = _depths(model, prior, batch)
-    moved = model.carry(batch.xy_i, depths.stored[0, 0], batch.i, batch.j, model.frame_parameters())
+    depth_i = depths.stored[0, 0]
+    moved = model.carry(batch.xy_i, depth_i, batch.i, batch.j, model.frame_parameters())
     kept = None if long is None else torch.ones_like(long.occluded)
     if long is not None and cut_outliers:
         kept = losses.within_medians(moved.xy[-len(long.rows) :], long.xy_j, LONG_CUT)
@@ -362,5 +366,6 @@ def _depths(model: CadexModel, prior: Tensor, batch: Batch) -> _Depths:
 def _ends(moved: Transported, depths: _Depths, rows: slice) -> _Ends:
     """The positions, depths and slopes at both ends of some matches."""
     stored, prior = depths.stored[..., rows], depths.prior[..., rows]
-    slopes = [(values[:, 1:] - values[:, :1]).transpose(1, 2) for values in (stored, prior)]
-    return _Ends(Transported(moved.xy[rows], moved.z[rows]), stored[1, 0], prior[1, 0], *slopes)
+    slopes = [(values[:, 1:] - values[:, :1]).transpose(1, 2) for values in (stored, prior)]  # neighbours minus own
+    depth_j, prior_j = stored[1, 0], prior[1, 0]
+    return _Ends(Transported(moved.xy[rows], moved.z[rows]), depth_j, prior_j, *slopes)

@@ -54,10 +54,11 @@ def _load_bijection(chain: Any, tensors: Tensors, options: NvpOptions) -> None:
 
 
 def _load_conditioner(conditioner: Any, tensors: Tensors, block: int, frequencies: int) -> None:
+    """Their ``code_projectors`` are our ``project``, ``projection`` is ``point``, and ``map_st`` has the rest."""
     conditioner.project[0], conditioner.project[2] = tensors.linears(f"deform_mlp.code_projectors.{block}.mlp")
     point, *second = tensors.linears(f"deform_mlp.layers1.{block}.projection.proj")
     first, *middle, conditioner.last = tensors.linears(f"deform_mlp.layers1.{block}.map_st.0.mlp")
-    if second:
+    if second:  # only the thesis variants have it
         point, first = _without_second_projection(point, second[0], first, conditioner.code_features)
     # They order the waves by coordinate, sine or cosine, and frequency. We order them the other way round.
     waves = torch.arange(4 * frequencies).view(2, 2, frequencies).permute(2, 1, 0).flatten()
@@ -68,8 +69,8 @@ def _load_conditioner(conditioner: Any, tensors: Tensors, block: int, frequencie
 def _without_second_projection(point: Any, second: Any, first: Any, code_features: int) -> tuple[Any, Any]:
     """Our layers ``point`` and ``first`` for the thesis variants, which have a ReLU and another layer between them.
 
-    That layer merges with ``first``. The ReLU takes two of our leaky rectifiers f with slope a, since
-    relu(x) = (f(x) + a f(-x)) / (1 - a^2).
+    That layer merges with ``first``. ``point`` gets twice as wide, because a ReLU takes two of our leaky rectifiers f
+    with slope a: relu(x) = (f(x) + a f(-x)) / (1 - a^2).
     """
     of_code, of_point = first.weight[:, :code_features], first.weight[:, code_features:]
     merged = of_point @ second.weight / (1 - SLOPE**2)

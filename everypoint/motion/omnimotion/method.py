@@ -1,8 +1,10 @@
 """OmniMotion: Wang et al., Tracking Everything Everywhere All at Once, ICCV 2023 (arXiv 2306.05422).
 
 This file follows the paper's sections 4 and 5.2. ``networks`` has the layers, ``losses`` the formulas of the terms, and
-``sampler`` the hard mining of section 5.3. **To add a loss**, give it a term in :func:`objective` and a weight of the
-same name in :class:`everypoint.config.models.FieldLosses`.
+``sampler`` the hard mining of section 5.3. The matches of section 5.1 come from ``everypoint.correspondences.filter``.
+
+**To add a loss**, give it a term in :func:`objective` and a constant weight of the same name in
+:class:`everypoint.config.models.FieldLosses`. The presets that learn from long tracks have their own, in ``variants``.
 
 The local space of a frame is the box [-1, 1]^2 x [near, far], seen by an orthographic camera. A pixel is a ray along z,
 and smaller z is nearer. Shapes never depend on values, so that a back end can record the step.
@@ -28,7 +30,7 @@ LOG_SCALE_LIMIT = 8.0
 AFFINE_LAYERS = {"small": 2, "large": 8}  # number of linear layers, including the last one
 NEAREST = 0.2  # share of a ray's samples that the near mask makes empty, rounded down: 6 of 32
 LEAST_TRANSMISSION = 1e-10  # added to each 1 - alpha
-EPSILON = 1.1  # opacity hides a point only if it lies this many spacings of samples in front of it
+EPSILON = 1.1  # opacity hides a point only if it lies about this many spacings of samples in front of it
 
 type Terms = dict[str, Tensor]
 
@@ -340,8 +342,8 @@ class OmniMotionModel(BoxModel):
     def hidden(self, xy: Tensor, z: Tensor, frame: Tensor, parts: FrameParts | None = None) -> Tensor:
         """Opacity [N], 0..1, in front of points (xy [N, 2], z [N]) of frames [N].
 
-        The sum of the weights along the evenly sampled ray through xy over the samples nearer than z - eps, with eps
-        1.1 spacings of the samples.
+        The sum of the weights along the evenly sampled ray through xy over the samples nearer than z - eps. As
+        published, eps = 1.1 (far - near) / K.
         """
         parts = self.frame_parameters() if parts is None else parts
         ray = self.ray(xy, frame, parts)
@@ -417,7 +419,8 @@ def objective(
 ) -> Terms:
     """The terms of the loss, by the names of their weights, of which ``active`` has those that are not 0 now.
 
-    The trainer multiplies them by the weights of :mod:`schedules`. ``colours`` [R, 3] are the true ones of the rays.
+    The trainer minimises L = sum(weight[name] * terms[name]), where :mod:`schedules` ramps up some of the weights.
+    ``colours`` [R, 3] are the true ones of the rays.
     """
     pairs, size = model.options.sampler.pairs, model.frame_size
     terms = {"flow": losses.flow(traced.xy, batch.xy_j, batch.omega, size)}  # L_flo

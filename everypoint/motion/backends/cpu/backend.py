@@ -52,42 +52,43 @@ class Cpu(Backend):
         return (self._forms.get(operation) or plain(operation))(*arguments, **options)
 
     def _through(self, chain: Chain, points: Tensor, passes: Sequence[Pass], parts: Any) -> Tensor:
+        """Carry points by the chain's loops if it has some, and else plainly, in pieces that fit the cache."""
         loops = self._loops(chain, parts)
-        if loops is not None and _agrees(loops, chain, points, passes, parts):
+        if loops is not None and len(points) and _agrees(loops, chain, points, passes[0].frame, parts):
             return loops.through(chain, points, passes, parts)
-        rows = max(POINTS_AT_ONCE // points.shape[1:-1].numel(), 1)
-        pieces = (slice(first, first + rows) for first in range(0, max(len(points), 1), rows))
-        return torch.cat([plain(Chain.through)(chain, *_some(points, passes, piece), parts) for piece in pieces])
+        samples_per_ray, found = points.shape[1:-1].numel(), []
+        at_once = max(POINTS_AT_ONCE // samples_per_ray, 1)
+        for rows in (slice(first, first + at_once) for first in range(0, max(len(points), 1), at_once)):
+            own = [Pass(frame[rows], inverse) for frame, inverse in passes]
+            found.append(plain(Chain.through)(chain, points[rows], own, parts))
+        return torch.cat(found)
 
     def _loops(self, chain: Chain, parts: Any) -> ModuleType | None:
-        """The module whose loops can run a chain, if there is one."""
+        """The module whose loops can run a chain, if there is one. They need weights in float32."""
         name = next((name for kind, name in LOOPS.items() if isinstance(chain, kind)), None)
-        if name is None or not (self._training or name == "lattice") or tree_leaves(parts)[0].dtype != torch.float32:
+        is_worthwhile = self._training or name == "lattice"
+        if name is None or not is_worthwhile or tree_leaves(parts)[0].dtype != torch.float32:
             return None
         loops = importlib.import_module(f"{__package__}.{name}")
         return loops if loops.suits(chain) else None
 
 
-def _some(points: Tensor, passes: Sequence[Pass], rows: slice) -> tuple[Tensor, list[Pass]]:
-    return points[rows], [Pass(frame[rows], inverse) for frame, inverse in passes]
-
-
-def _agrees(loops: ModuleType, chain: Chain, points: Tensor, passes: Sequence[Pass], parts: Any) -> bool:
-    """Whether the loops move a few points as the plain form does. They would ignore someone's edit of a coupling.
+@torch.no_grad()
+def _agrees(loops: ModuleType, chain: Chain, points: Tensor, frame: Tensor, parts: Any) -> bool:
+    """Whether the loops move a few points both ways as the plain form does. They would ignore an edit of a coupling.
 
     Each chain is tried once. Its ``parts`` get noise for that, since all forms agree where a chain is the identity.
     """
-    if chain not in _agreement and len(points):
-        generator = torch.Generator().manual_seed(0)
-
-        def noisy(part: Tensor) -> Tensor:
-            return part + PROBE_NOISE * torch.randn(part.shape, generator=generator)
-
-        with torch.no_grad():
-            given = chain, *_some(points.detach(), passes[:1], slice(PROBES)), tree_map_only(Tensor, noisy, parts)
-            found, true = loops.through(*given), plain(Chain.through)(*given)
-        error = ((found - true).norm(dim=-1) / true.norm(dim=-1).clamp(min=1)).median()
-        _agreement[chain] = not error > PROBE_TOLERANCE
-        if not _agreement[chain]:
-            logger.warning("%s runs in plain torch, which is slower: its compiled loops differ", type(chain).__name__)
-    return _agreement.get(chain, False)
+    if chain in _agreement:
+        return _agreement[chain]
+    generator = torch.Generator().manual_seed(0)
+    noisy = tree_map_only(Tensor, lambda of: of + PROBE_NOISE * torch.randn(of.shape, generator=generator), parts)
+    trials = [(chain, points[:PROBES].detach(), [Pass(frame[:PROBES], inverse)], noisy) for inverse in (False, True)]
+    found, true = (torch.stack([form(*given) for given in trials]) for form in (loops.through, plain(Chain.through)))
+    if not true.isfinite().all():  # which tells nothing about the loops
+        return True
+    errors = ((found - true).norm(dim=-1) / true.norm(dim=-1).clamp(min=1)).flatten(1)
+    _agreement[chain] = bool(errors.median(1).values.max() <= PROBE_TOLERANCE)
+    if not _agreement[chain]:
+        logger.warning("%s runs in plain torch, which is slower: its compiled loops differ", type(chain).__name__)
+    return _agreement[chain]

@@ -31,7 +31,7 @@ def dense(
 
 
 def perceptron(x: Tensor, layers: Sequence[Layer], slope: float, part: Tensor | None = None) -> Tensor:
-    """A perceptron. If it has a ``part`` per ray, it takes a few rays at a time."""
+    """A perceptron. With ``part``, which is one bias per ray, it takes a few rays at a time."""
     if part is None:
         return plain(linear.perceptron)(x, layers, slope)
     rays = max(ROWS_AT_ONCE // x.shape[1], 1)

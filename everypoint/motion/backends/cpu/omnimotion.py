@@ -237,7 +237,7 @@ def through(chain: NvpBijection, points: Tensor, passes: Sequence[Pass], parts: 
 
 
 def _weights(block: Any, parts: Tensor) -> Weights:
-    """The share of one coupling's conditioner, with all frames' parts [T, hidden]."""
+    """One coupling's weights as the loops need them. ``parts`` [T, hidden] are the second layer's biases by frame."""
     middle = torch.stack([block.first.weight[:, block.code_features :], *(layer.weight for layer in block.middle)])
     biases = torch.stack([block.point.bias, *(layer.bias for layer in block.middle)])
     return Weights(block.point.weight.T, middle.mT, torch.cat([biases, parts]), block.last.weight, block.last.bias)

@@ -28,7 +28,7 @@ class VariantField(CanonicalField):
         elif options.encoding != "none":
             encode = Periodic(10, scale_pi=False, damped=options.damp_waves)
         super().__init__(options, generator, encode)
-        self._untrained = partial(CanonicalField, options, encode=encode)
+        self._untrained = partial(CanonicalField, options, encode=encode)  # for ``grey_net``
         self.opacity: OpacityGrid | None = None  # replaces the network's in a model that learns from long tracks
 
     @override

@@ -72,6 +72,7 @@ class VariantModel(SteadyBoxModel, OmniMotionModel):
 
     @override
     def depths_of(self, xy: Tensor, frame: Tensor, u: Tensor | None) -> Tensor:
+        """A guided ray has only ``GUIDED`` samples around the guide, at the usual spacing; ``u`` has that many."""
         if self.guide is None:
             return super().depths_of(xy, frame, u)
         reach = (GUIDED - 1) / 2 * (self.far - self.near) / (self.samples - 1)
