@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from everypoint.pipeline.plan.lists.selection import list_clips
     from everypoint.stream import Positions, Stream
 
-__version__ = "0.9.0"
+__version__ = "0.10.0"
 __all__ = [
     "Clip",
     "Corrections",

@@ -30,8 +30,10 @@ def shared(name: str) -> Path:
 @functools.cache
 def results_of(release: str) -> Path:
     """What a release has written for a rendered clip. The repository has some releases, and the shared data all."""
-    if not (archive := ROOT / "tests" / "promises" / f"results-{release}.tar.xz").exists():
-        return shared(f"promises/results-{release}")
+    name = f"promises/results-{release}"
+    archives = (folder / f"{name}.tar.xz" for folder in (ROOT / "tests", shared_folder()))
+    if (archive := next(filter(Path.exists, archives), None)) is None:
+        return shared(name)
     folder = Path(tempfile.mkdtemp(prefix="everypoint-release-"))
     atexit.register(shutil.rmtree, folder, ignore_errors=True)
     with tarfile.open(archive) as opened:

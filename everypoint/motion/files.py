@@ -188,6 +188,6 @@ def _rebuilt(content: dict[str, Any], path: str | os.PathLike[str]) -> Any:
         raise MissingPackageError(what, first_sentence(error), "restore the version that it was fitted with") from error
     model.plugin_code = dict(content.get("plugin_code", {}))
     for name, digest in installed_code(options).items():
-        if not digest.startswith(model.plugin_code.get(name, digest)):  # older digests lack the second part
+        if not model.plugin_code.get(name, digest).endswith(digest):  # older files have another digest before it
             logger.warning("the plug-in %s has changed since %s was fitted, so its tracks may differ", name, path)
     return model

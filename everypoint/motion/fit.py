@@ -2,7 +2,6 @@
 
 import importlib
 import logging
-import zlib
 from collections.abc import Mapping
 from pathlib import Path
 from typing import NamedTuple
@@ -12,7 +11,6 @@ import torch
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.checkpoint import Checkpoints
-from everypoint.base.artifacts.folder import fingerprint_of, sha256_of
 from everypoint.base.artifacts.long_tracks import LongTracks, load_long_tracks
 from everypoint.base.artifacts.matches import Matches, load_matches
 from everypoint.base.artifacts.runs.fit_log import fit_warnings
@@ -40,7 +38,6 @@ from everypoint.supervision.long_tracks.layers import with_objects
 
 CADEX_MAX_DEPTH = 10.0  # OmniTrackFast loads ZoeDepth K with this default range, in place of its 80 m
 LEAST_MATCHES = 64
-CHECKPOINTS = "0.1.0"  # the release that last changed what a checkpoint holds; others continue each other's fits
 
 logger = logging.getLogger(__name__)
 
@@ -73,7 +70,7 @@ def optimize(
     ``data_path`` is the file of the preset's long tracks or matches, and ``name`` is the preset's. ``labels``
     [T, h, w] of objects order the first depth of long tracks. ``start`` is a finished model to train further.
     The snapshots of ``optimize.score_every`` are scored against ``annotations``. A checkpoint is resumed only with the
-    same ``key`` of the result, and the same ``plugin_inputs``.
+    same ``key`` of the result.
 
     Raises :class:`InputError` if the video has too few matches, :class:`TrainingError` if it diverges at any rate.
     """
@@ -82,31 +79,12 @@ def optimize(
     if labels is not None and isinstance(data, LongTracks):
         data = with_objects(data, labels)
     inputs = plugin_inputs or PluginInputs(meta.name, None, {})
-    hashes = [sha256_of(path) for path in (inputs.features, *inputs.arrays.values()) if path]
     prior_scale = _prior_scale(preset, depth_path) if depth_path else 1.0
-    fingerprint = fingerprint_of(
-        {
-            "matches": sha256_of(data_path),  # another key would discard the checkpoints of unfinished fits
-            "video": [meta.source_hash, meta.start, meta.stride, meta.frames, meta.size],
-            "depth": sha256_of(depth_path) if depth_path else None,
-            "model": preset.model.depends(),
-            "optimize": preset.optimize.depends(),
-            "seed": seed,
-            "version": CHECKPOINTS,
-        }
-        | ({"losses": preset.long_tracks.losses.depends(), "start": "paths per depth"} if preset.long_tracks else {})
-        | ({} if labels is None else {"objects": zlib.crc32(labels.data)})
-        | ({"rays": "guided"} if preset.long_tracks and preset.model.has_rays else {})
-        | ({"start_from": sha256_of(start)} if start else {})
-        | ({"key": key} if key else {})
-        | ({"plugin_inputs": hashes} if hashes else {})
-        | ({"prior_scale": prior_scale} if prior_scale != 1 else {})
-    )
     frames, prior = load_frames(frames_folder), load_depth(depth_path) if depth_path else None
     if prior and prior_scale != 1:
         prior = prior[0] * np.float32(prior_scale), prior[1]
     images = enlarged(frames, data.size)
-    checkpoints = Checkpoints(out_folder / "checkpoints", fingerprint)
+    checkpoints = Checkpoints(out_folder / "checkpoints", key)
     # torch adds up gradients in an order that depends on its threads; the compiled loops use the shared pool instead
     with products_in(preset.optimize.matmul, device), torch_on_one_thread():
         trainer = prepare(data, preset, device, seed, images, prior)

@@ -18,7 +18,7 @@ import yaml
 
 from everypoint import load_tracks, track
 from everypoint.base.artifacts import atomic
-from everypoint.data.assets.cache import cache_entry, cached_file
+from everypoint.data.assets.cache import cache_folder, cached_file
 from everypoint.data.assets.registry import asset
 from everypoint.evaluate.sampling import sample_queries
 from everypoint.pipeline.plan.driver import DEEPEST
@@ -49,7 +49,7 @@ def folder(tmp_path_factory) -> Iterator[Path]:
 @contextlib.contextmanager
 def started(folder: Path, *arguments: object) -> Iterator[subprocess.Popen[str]]:
     """Windows' Python at work. It is killed at the end of the block, or if it hangs."""
-    with wine.start(*arguments, cwd=folder, EVERYPOINT_ASSETS=f"Z:{cache_entry('resnet18').parent}") as process:
+    with wine.start(*arguments, cwd=folder, EVERYPOINT_ASSETS=f"Z:{cache_folder()}") as process:
         timer = threading.Timer(wine.LIMIT, process.kill)
         timer.start()
         try:

@@ -1,4 +1,4 @@
-"""Runs in the results of earlier releases: results with a key are kept, and no model is destroyed."""
+"""Runs in the results of earlier releases: they are computed again, and no model is destroyed."""
 
 import os
 import shutil
@@ -10,7 +10,7 @@ from everypoint.config.load import deep_merge
 from everypoint.interfaces.commands.run.clean import clean
 from tests.shared import results_of
 from tests.workflow.conftest import Workflow, sha256, snapshot
-from tests.workflow.test_store import expensive, stored_models
+from tests.workflow.test_store import stored_models
 
 pytestmark = pytest.mark.slow
 
@@ -30,30 +30,27 @@ def upgraded(release, tmp_path):
 
 
 def models_of(work):
-    return {path.parent.name: sha256(path) for path in work.results.glob("*/optimize/*/model.pt")}
+    return {path.parent.name: sha256(path) for path in work.results.glob("*/optimize/[!.]*/model.pt")}
 
 
-def test_the_last_release_fits_no_model_again(tmp_path):
-    work = upgraded("9cfc8d1f", tmp_path)
+def test_the_last_release_is_computed_again_and_its_models_are_kept(tmp_path):
+    work = upgraded("4de9250c", tmp_path)
     models, files = models_of(work), snapshot(work.results)
-    assert not expensive(work.finished("-n"))
+    assert set(models) == {"small", "published"}
+    assert "an update of everypoint has corrected the stage frames" in work.finished("-n").output
     assert snapshot(work.results) == files
-    assert not expensive(work.finished())
-    assert models_of(work) == models
-    assert stored_models(work.results / ".store") == set(models.values())
+    shutil.rmtree(work.results / ".store")  # so that the run must save them
+    assert work.finished().rules.count("optimize") == len(models)
+    assert set(models.values()) | set(models_of(work).values()) == stored_models(work.results / ".store")
+    assert not list(work.results.rglob("edited"))
     assert work.finished("-n").jobs == []
 
 
-@pytest.mark.parametrize("change", [{"seed": 1}, {"frames": {"max_frames": 4}}], ids=str)
-def test_its_models_are_not_used_for_other_options_but_come_back(tmp_path, change):
+def test_the_models_of_a_release_without_keys_in_its_paths_are_kept(tmp_path):
     work = upgraded("9cfc8d1f", tmp_path)
-    models, config = models_of(work), work.config
-    work.configure(**deep_merge(config, change))
-    assert work.finished("-n").rules.count("optimize") == len(models)
+    models = models_of(work)
     work.finished("--until", "frames")
-    work.configure(**config)
-    assert not expensive(work.finished("--omit-from", "tracks"))
-    assert models_of(work) == models
+    assert stored_models(work.results / ".store") == set(models.values())
 
 
 @pytest.mark.parametrize("release", ["d4aa83e", "de50e70a"])

@@ -52,9 +52,6 @@ class Backend:
     def __init__(self, options, device):
         self.options, self.device = options, device
 
-    def describe(self):
-        return {"kind": "pan", "speed": self.options.speed, "device": str(self.device)}
-
     def open(self, frames):
         return Session(frames.shape[1:3], self.options.speed)
 

@@ -1,6 +1,6 @@
 """Checkpoints of a run: the newest two are kept, and the newest undamaged one is loaded.
 
-If the fingerprint differs (other options or other matches), the run starts from scratch.
+If the fingerprint differs, such as the key of a fit, the run starts from scratch.
 """
 
 from __future__ import annotations

@@ -16,8 +16,7 @@ from typing import Any
 
 import numba
 import numpy as np
-from numba.core import caching
-from numba.core.caching import CompileResultCacheImpl, FunctionCache, IndexDataCacheFile
+from numba.core.caching import CompileResultCacheImpl, FunctionCache, IndexDataCacheFile, InTreeCacheLocator
 from numba.core.runtime import rtsys
 from numba.extending import is_jitted
 
@@ -28,7 +27,6 @@ logger = logging.getLogger(__name__)
 # Sums may be reordered for vector instructions. Infinities and NaN keep their meaning.
 OPTIONS: dict[str, Any] = {"nogil": True, "error_model": "numpy", "fastmath": {"reassoc", "contract"}}
 _WRAPPERS: dict[str, Any] = {"no_cfunc_wrapper": True}  # no loop is passed as a C function
-_InTree: Any = getattr(caching, "InTreeCacheLocator", None) or vars(caching)["_InTreeCacheLocator"]  # its older name
 INTRINSICS = Path(__file__).with_name("vectors.py").read_bytes()  # of which a loop's own code has only the names
 
 
@@ -68,7 +66,7 @@ def _without_garbage_collection() -> Iterator[None]:
             gc.enable()
 
 
-class _Installed(_InTree):  # type: ignore[misc,valid-type]
+class _Installed(InTreeCacheLocator):
     """The folder beside the source, even if it is read-only. numba would then use no cache at all."""
 
     def ensure_cache_path(self) -> None:

@@ -6,7 +6,7 @@ import hashlib
 import importlib.util
 from collections.abc import Container, Iterable, Iterator
 
-from everypoint.config.extensions.package_files import PackageFiles, ProjectFiles
+from everypoint.config.extensions.package_files import ProjectFiles
 
 WHOLE = "*"  # stands for all names of a module
 IMPORTERS = ("import_module", "__import__")  # functions that import by a computed name
@@ -18,17 +18,9 @@ def source_digest(module: str, name: str = WHOLE, more_modules: Iterable[str] = 
     """The digest of a name in an imported module, with all that it uses of its own project. Nothing is executed.
 
     ``more_modules`` count as a whole. A module without a source file has a constant digest.
-    Earlier releases digested only the module's own package. Their digest comes first, so that their results can be
-    recognised, and ``+`` and that of the project follow if the code reaches further.
     """
-    start = {(module, name), *((other, WHOLE) for other in more_modules)}
-    digests = [_digest(_Package(files(module)), name, start) for files in (PackageFiles, ProjectFiles)]
-    return "+".join(dict.fromkeys(digests))
-
-
-def _digest(package: _Package, name: str, start: set[Reference]) -> str:
-    """The digest of all statements that some references reach."""
-    pending, seen, statements = set(start), set(), set()
+    package, pending = _Package(ProjectFiles(module)), {(module, name), *((other, WHOLE) for other in more_modules)}
+    seen, statements = set(), set()
     defined_names = functools.cache(_defined_names)
     while pending:
         if (reference := pending.pop()) in seen:
@@ -68,7 +60,7 @@ def _bound_name(alias: ast.alias) -> str:
 class _Package:
     """The parsed source of a plug-in."""
 
-    def __init__(self, files: PackageFiles) -> None:
+    def __init__(self, files: ProjectFiles) -> None:
         self._files = files
         self._parsed: dict[str, list[ast.stmt]] = {}
 

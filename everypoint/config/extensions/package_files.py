@@ -13,8 +13,11 @@ VISIBLE_FOLDERS = "[!._]*/"
 DATA_SUFFIXES = (".json", ".yaml", ".yml", ".toml", ".npy", ".npz", ".pt", ".pth", ".ckpt", ".safetensors", ".onnx")
 
 
-class PackageFiles:
-    """The files of an imported module's top-level package, and single modules beside it outside of site-packages."""
+class ProjectFiles:
+    """The files of an imported module's package, and of those that were installed with it or lie beside it.
+
+    Folders of the project that the plug-in has added to ``sys.path`` are searched too.
+    """
 
     def __init__(self, module: str) -> None:
         self._top = module.partition(".")[0]
@@ -26,29 +29,13 @@ class PackageFiles:
         """The source of a module; None if it belongs to others."""
         if self._root is None:
             return None
-        if module.partition(".")[0] == self._top:
-            return _source_in(self._root, module)
+        if module.partition(".")[0] == self._top and (own := _source_in(self._root, module)):
+            return own
         beside = self._root / f"{module}.py"
-        return beside if "." not in module and self._root.name not in INSTALLED and beside.is_file() else None
-
-    def modules_named_by(self, text: str) -> list[str]:
-        """The modules that a dynamic import with this text in its argument may load. This class follows none."""
-        return []
-
-    def data_files(self, module: str, texts: set[str]) -> list[Path]:
-        """The data files that the texts in a module's code may name. This class counts none."""
-        return []
-
-
-class ProjectFiles(PackageFiles):
-    """Also the other packages of its project: those that were installed with it, or that lie beside it in a checkout.
-
-    Folders of the project that the plug-in has added to ``sys.path`` are searched too.
-    """
-
-    def file(self, module: str) -> Path | None:
+        if "." not in module and self._root.name not in INSTALLED and beside.is_file():
+            return beside
         found = (_source_in(folder, module) for folder in self._search_path)
-        return super().file(module) or next((file for file in found if file and self._owns(module, file)), None)
+        return next((file for file in found if file and self._owns(module, file)), None)
 
     def modules_named_by(self, text: str) -> list[str]:
         """All modules of the top-level package that the text names, since the import may load any of them."""

@@ -7,7 +7,7 @@ A back-end is the module that an option class of :mod:`everypoint.config.flow` n
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 import numpy as np
 
@@ -66,10 +66,6 @@ class FlowBackend(Protocol):
     """A method that computes flows, with its options and its device."""
 
     def __init__(self, options: FlowMethod, device: torch.device | str) -> None: ...
-
-    def describe(self) -> dict[str, Any]:
-        """Everything that the flows depend on besides the frames, as JSON-like values."""
-        ...
 
     def open(self, frames: np.ndarray) -> FlowSession:
         """Start a session for frames uint8 [T, H, W, 3] RGB."""

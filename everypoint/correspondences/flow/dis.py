@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextlib
 import functools
 from collections.abc import Callable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import cv2
 import numpy as np
@@ -171,10 +171,6 @@ class DisBackend:
 
     def __init__(self, options: Dis, device: torch.device | str = "cpu") -> None:
         self._options = options
-
-    def describe(self) -> dict[str, Any]:
-        chosen = self._options.model_dump(include={"quality", "composed"})
-        return {"kind": "dis", "opencv": cv2.__version__, "grid": "full between neighbours", **chosen}
 
     def open(self, frames: np.ndarray) -> DisSession:
         return DisSession(frames, self._options)

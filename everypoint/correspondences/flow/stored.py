@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import logging
 import os
 from collections import deque
@@ -31,13 +30,13 @@ def compute_flows(
     part: tuple[int, int],
     out_folder: str | os.PathLike[str],
     device: torch.device | str = "cpu",
-    source_hash: str = "",
+    key: str = "",
 ) -> int:
     """Compute the flows of part (k, n), k from 0, and publish them in ``out_folder``; returns the number of flows.
 
-    If an earlier run was killed, its finished source frames are kept, as long as frames, back-end, weights, options and
-    planned pairs are the same. Sources that are computed together form the same groups as in a run without
-    interruption, because the group affects the last bit of the flows.
+    If an earlier run was killed, its finished source frames are kept if it had the same ``key``. Sources that are
+    computed together form the same groups as in a run without interruption, because the group affects the last bit
+    of the flows.
 
     Args:
         frames: uint8 [T, H, W, 3] RGB, may be memory-mapped.
@@ -45,20 +44,14 @@ def compute_flows(
         part: which part of the source frames.
         out_folder: the final folder, see :class:`everypoint.base.artifacts.flows.FlowPartWriter`.
         device: where networks run.
-        source_hash: the hash of the video that the frames come from; only recorded.
+        key: of the result, which covers the frames, the options and the part.
 
     Raises:
         EverypointError: the weights are not available, or the disk is full.
     """
     plan, backend = plan_pairs(len(frames), options.gaps), options.open(device)
     plan = {source: plan[source] for source in part_sources(plan, part)}
-    fingerprint = {
-        "frames": frames_hash(frames),
-        "source": source_hash,
-        "backend": backend.describe() if plan else options.kind,
-        "pairs": plan,
-    }
-    writer = FlowPartWriter(out_folder, fingerprint, tuple(frames.shape[1:3]))
+    writer = FlowPartWriter(out_folder, key, tuple(frames.shape[1:3]))
     todo = {source for source in plan if not writer.has(source, plan[source])}
     session = backend.open(frames) if todo else None  # do not load a network if everything is finished
     groups = source_groups(plan, session.group_size if isinstance(session, GroupedFlows) else 1)
@@ -107,11 +100,3 @@ def _write_in_background(
 
 def _pairs(plan: Mapping[int, Sequence[int]]) -> int:
     return sum(map(len, plan.values()))
-
-
-def frames_hash(frames: np.ndarray) -> str:
-    """Hex sha256 of the shape and the pixels of frames [T, H, W, 3], read one at a time."""
-    digest = hashlib.sha256(repr((frames.dtype.str, frames.shape)).encode())
-    for frame in frames:
-        digest.update(np.ascontiguousarray(frame))
-    return digest.hexdigest()

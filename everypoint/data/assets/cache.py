@@ -21,7 +21,6 @@ from everypoint.data.assets.registry import Asset, asset
 from everypoint.errors import AssetError, ResourceError
 
 log = logging.getLogger(__name__)
-FORMER = "~/.cache/everypoint"  # the cache of earlier releases, on every system
 
 
 def named_folder(folder: str | os.PathLike[str] | None = None) -> Path | None:
@@ -35,26 +34,9 @@ def cache_folder(folder: str | os.PathLike[str] | None = None) -> Path:
     return named_folder(folder) or platformdirs.user_cache_path("everypoint", appauthor=False)
 
 
-def cache_entry(name: str, folder: str | os.PathLike[str] | None = None) -> Path:
-    """A folder in the cache, whether it exists or not. One that an earlier release has filled stays where it is."""
-    place = cache_folder(folder) / name
-    if named_folder(folder) or _is_filled(place):
-        return place
-    former = Path(os.path.expanduser(FORMER), name)
-    return former if _is_filled(former) else place
-
-
-def _is_filled(folder: Path) -> bool:
-    """Whether a folder contains more than locks and unfinished downloads."""
-    try:
-        return any(not name.startswith(".") for name in os.listdir(folder))
-    except OSError:
-        return False
-
-
 def cache_path(item: Asset, folder: str | os.PathLike[str] | None = None) -> Path:
     """Path of an asset's file in the cache, whether it exists or not."""
-    return cache_entry(item.name, folder) / item.file
+    return cache_folder(folder) / item.name / item.file
 
 
 def cached_file(item: Asset, folder: str | os.PathLike[str] | None = None) -> Path | None:

@@ -5,7 +5,7 @@ import os
 from pathlib import Path
 
 from everypoint.base.artifacts import atomic
-from everypoint.data.assets.cache import cache_entry
+from everypoint.data.assets.cache import cache_folder
 from everypoint.errors import ResourceError
 from everypoint.interfaces.viewer.kept import digest_of
 
@@ -25,4 +25,4 @@ def note_saved(path: Path) -> None:
 
 
 def _record_of(path: Path) -> Path:
-    return cache_entry("view") / "deleted" / digest_of([os.path.realpath(path)])
+    return cache_folder() / "view" / "deleted" / digest_of([os.path.realpath(path)])

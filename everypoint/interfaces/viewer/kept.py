@@ -19,7 +19,7 @@ import numpy as np
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.track_arrays import TracksWithError, concatenate_tracks
-from everypoint.data.assets.cache import cache_entry
+from everypoint.data.assets.cache import cache_folder
 from everypoint.data.video.sources.content import content_of
 from everypoint.errors import ArtifactError, ResourceError
 from everypoint.interfaces.viewer.tracking.board import Board
@@ -59,7 +59,7 @@ class Kept:
     ) -> None:
         self._config, self._inputs, self._preset = config, inputs, preset
         self._limit = gigabytes * 1e9
-        self.folder = cache_entry("view") / digest_of(source)
+        self.folder = cache_folder() / "view" / digest_of(source)
         self._tracks = self.folder / (TRACKS if preset == DEFAULT_PRESET else f"{preset}-{TRACKS}")
         self._writing, self._keeping_tracks = threading.Lock(), threading.Lock()
         if self._limit:

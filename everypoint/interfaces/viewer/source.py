@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from everypoint.base.artifacts.video import VideoMeta, load_meta, stored_with_meta
-from everypoint.data.assets.cache import cache_entry
+from everypoint.data.assets.cache import cache_folder
 from everypoint.data.video.cache import recall, remember, stamp_of
 from everypoint.data.video.paths import is_image_name, names_in, shown
 from everypoint.data.video.sources.discover import Entry
@@ -24,7 +24,7 @@ def verified(video: Video, *, cache: bool) -> Video:
     if video.results is None or video.entry is None:
         return video
     meta = load_meta(video.results / "frames")
-    memo = cache_entry("view") / "verified" / f"{digest_of([video.entry.path.absolute(), meta.source_hash])}.json"
+    memo = cache_folder() / "view" / "verified" / f"{digest_of([video.entry.path.absolute(), meta.source_hash])}.json"
     stamp = _stamp(video.entry)
     if cache and recall(memo, str) == stamp:
         return video

@@ -10,7 +10,7 @@ from typing import Any
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.video import VideoMeta
-from everypoint.data.assets.cache import cache_entry
+from everypoint.data.assets.cache import cache_folder
 from everypoint.data.video.paths import shown
 from everypoint.errors import ArtifactError, InputError
 from everypoint.interfaces.viewer.document.document import Document
@@ -70,7 +70,7 @@ def _recovery(video: Video, meta: VideoMeta, kept: Kept, images: Images) -> Reco
     )
     sizes = [(name, size) for name, size, _ in identity(path)[1]] if entry else meta.source_hash
     former = FormerOwner(digest_of([path, *frames]), digest_of([path.name, sizes, *frames]))
-    folder = cache_entry("unsaved") / digest_of([path, *frames, owner.samples or owner.source_hash])
+    folder = cache_folder() / "unsaved" / digest_of([path, *frames, owner.samples or owner.source_hash])
     origin = Origin(digest_of([path, *meta.original_size]), *frames[:3])
     return Recovery(
         folder if kept.flows else None, images, former_changes(kept), origin, VideoIdentity(owner, files, former)

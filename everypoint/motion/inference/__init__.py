@@ -4,7 +4,6 @@ the model alone, by its own visibility   readout.model_tracks             omnimo
 with fitted confidence                   confidence.ConfidenceEstimator   models of long tracks without their video
 and visibility from the frames           visibility.VisibilityVote        omnimotion-fast, omnimotion-raft, cadex-fast
 with long tracks, templates and search   fusion.RefinedModelTracker       motion-model
-as the release that fitted the model     legacy.Refinement                files without ``calibrated``
 
 ``selection`` gives the tracks of ``visibility`` and ``fusion`` to the selection that ``quick`` uses too.
 """

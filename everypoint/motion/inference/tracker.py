@@ -17,7 +17,6 @@ from everypoint.motion.inference.confidence import ConfidenceEstimator
 from everypoint.motion.inference.entries import search_in
 from everypoint.motion.inference.excerpt import Excerpt
 from everypoint.motion.inference.fusion import RefinedModelTracker
-from everypoint.motion.inference.legacy import Refinement
 from everypoint.motion.inference.missed import MissedMotion
 from everypoint.motion.inference.readout import model_tracks
 from everypoint.motion.inference.selection import ModelSelection
@@ -49,7 +48,7 @@ def open_tracker(preset: ModelPreset, inputs: TrackInputs, device: torch.device 
 
 def _single(model: VideoModel, preset: ModelPreset, inputs: TrackInputs, own_frames: np.ndarray) -> Follow:
     def open_resized(resized: TrackInputs) -> Follow:
-        if preset.refine or (model.calibrated and not inputs.model_alone):  # it reads the frames
+        if model.calibrated and (preset.refine or not inputs.model_alone):  # it reads the frames
             resized = resized.of_frames(resized.frames[:], 0)
         return OneModel(model, preset, resized, own_frames)
 
@@ -83,7 +82,6 @@ class OneModel:
         self._model, self._preset, self._inputs, self._median, tracks = model, preset, inputs, median, model.long_tracks
         self._own_frames = own_frames
         self._calibrated: ConfidenceEstimator | RefinedModelTracker | VisibilityVote | None = None
-        self._refine: Refinement | None = None
         if tracks is not None and model.calibrated:
             tracks = with_objects(tracks, inputs.labels(range(model.frames))) if inputs.labels else tracks
             self._calibrated = alone = ConfidenceEstimator(model, tracks, median)
@@ -92,15 +90,12 @@ class OneModel:
                 keys = stored_key_frames(tracks) if preset.refine and preset.semantic else None
                 selection = ModelSelection(tracks, replace(inputs, cuts=tuple(alone.cuts), key_frames=keys), own_frames)
                 self._calibrated = (RefinedModelTracker if preset.refine else VisibilityVote)(alone, selection, inputs)
-        elif tracks is not None and preset.refine:
-            self._refine = Refinement(model, tracks, inputs)
 
     def __call__(self, queries: np.ndarray) -> TrackArrays | TracksWithError:
         with products_in(self._preset.optimize.matmul, next(self._model.parameters()).device):
             if self._calibrated and len(queries):
                 return self._missed.discounted(queries, self._calibrated.track(queries))
-            proposed = model_tracks(self._model, queries)
-        return self._refine.track(queries, proposed) if self._refine else proposed
+            return model_tracks(self._model, queries)
 
     def within(self, queries: np.ndarray, frames: range) -> TrackArrays | TracksWithError:
         """The tracks of queries [N, 3] in some frames around them, which takes less time than all."""

@@ -1,6 +1,7 @@
 """Fits a model or runs any other stage in this process, without Snakemake."""
 
 import contextlib
+import hashlib
 import logging
 import os
 import weakref
@@ -10,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import cv2
+import numpy as np
 import torch
 
 from everypoint.applications.segmentation.objects import Objects
@@ -25,7 +27,6 @@ from everypoint.config.extensions.used import plugins_in
 from everypoint.config.load import parse_config
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.variants import Run, runs_of
-from everypoint.correspondences.flow.stored import frames_hash
 from everypoint.data.video.decoding.decode import STILL_FPS
 from everypoint.data.video.frame_cache import FrameCache
 from everypoint.data.video.views import window
@@ -39,6 +40,7 @@ from everypoint.pipeline.clip.opening import open_footage
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import borrowed_gpu, torch_device
 from everypoint.pipeline.plan.advice import LONG, needs_a_gpu, unproven
+from everypoint.pipeline.stages import frames as frames_stage
 from everypoint.pipeline.stages.chain import Chain
 from everypoint.pipeline.stages.framework.declaration import Role
 from everypoint.pipeline.stages.framework.keys import Keys
@@ -154,6 +156,15 @@ def _frames_key(footage: Footage) -> Key:
     """The key that the workflow gives to the same frames. Those of an array count by their pixels."""
     if footage.entry and footage.chosen:
         return Keys().of(Chain(Video.of(footage.with_options(frames=footage.chosen)), {}).frames)
-    if footage.results and (key := load_key(footage.results / "frames" / KEY_FILE)) and key.files:
+    key = load_key(footage.results / "frames" / KEY_FILE) if footage.results else None
+    if key and key.files and key.parts.get("version") == frames_stage.VERSION:  # another may have had other pixels
         return key
     return Key.of({"files": frames_hash(footage.frames), "options": footage.meta.as_key}, {})
+
+
+def frames_hash(frames: np.ndarray) -> str:
+    """Hex sha256 of the shape and the pixels of frames [T, H, W, 3], read one at a time."""
+    digest = hashlib.sha256(repr((frames.dtype.str, frames.shape)).encode())
+    for frame in frames:
+        digest.update(np.ascontiguousarray(frame))
+    return digest.hexdigest()

@@ -27,7 +27,7 @@ class Places:
 
     def __init__(self, results: str, store: Store, has_weights: Callable[[], bool], cache: Path | None) -> None:
         self._results, self._store, self._cache = results, store, cache
-        self.keys = Keys(lacking_weights(self._is_made, has_weights), self._is_made)
+        self.keys = Keys(lacking_weights(self._is_made, has_weights))
         self._is_intact = functools.cache(self._check)
         self._is_there = functools.cache(os.path.isdir)
 
@@ -45,19 +45,16 @@ class Places:
         return f"{self._results}/{step.video.name}/{stage.folder}/{name}{digest}{ending}"
 
     def documented(self, step: Step) -> str:
-        """The same folder without the key. Intermediate results lie there only if the last release has made them."""
+        """The same folder without the key."""
         return "/".join(filter(None, (self._results, step.video.name, step.stage.folder, step.name, step.part)))
 
     def path(self, step: Step, file: str) -> str:
-        """A file that a job reads: at its documented path if it is only there, as after an update."""
-        folder = self.folder(step)
-        if not self.is_finished(step) and self.is_published(step) and os.path.exists(f"{self.documented(step)}/{file}"):
-            folder = self.documented(step)
-        return f"{folder}/{file}" if file else folder
+        """A file that the job of a step writes, or its folder for an empty name."""
+        return f"{self.folder(step)}/{file}".removesuffix("/")
 
-    def is_finished(self, step: Step) -> bool:
-        """Whether the folder with the key of a step has its intact result."""
-        return self._has_results(step) and self._has(step, self.folder(step))
+    def is_finished(self, step: Step, spared: str = "") -> bool:
+        """Whether the folder with the key of a step has its intact result, but for the file ``spared``."""
+        return self._has_results(step) and self._has(step, self.folder(step), spared)
 
     def is_published(self, step: Step) -> bool:
         """Whether its documented folder has. The frames themselves may have been deleted there, to free space."""
@@ -109,7 +106,7 @@ class Places:
         return all(not digest or cached_sha256(path, self._cache) == digest for path, digest in paths.items())
 
     def _is_made(self, step: Step, key: Key) -> bool:
-        """Whether a step has a finished result with a key that it may keep."""
+        """Whether a step has a finished result with this key."""
         step = step.jobs()[-1]
         folders = (self.folder(step, key.digest), self.documented(step)) if self._has_results(step) else ()
         found = filter(None, (load_key(f"{folder}/{KEY_FILE}") for folder in folders))

@@ -31,6 +31,7 @@ from everypoint.pipeline.plan.rule_names import our_name, with_signature
 from everypoint.pipeline.stages import report
 from everypoint.pipeline.stages.framework.command import RESTORING, flags_of, words_of
 from everypoint.pipeline.stages.framework.declaration import Input, Role, Step, all_stages
+from everypoint.pipeline.stages.framework.keyed import CHECKED_WHEN_READ
 from everypoint.pipeline.stages.framework.keys import weight_file, weights_of
 from everypoint.pipeline.stages.framework.video import CACHE
 
@@ -105,30 +106,21 @@ class Rules:
         for name, given in self.needs.inputs(step).items():
             files = [Input(job, one.file) for one in given for job in ([one.step] if one.file else one.step.jobs())]
             if is_needless and not self.selection.describes and self._would_not_compute(step):
-                files = [one for one in files if self._is_there(one)]
-            found[name] = [ancient(self._path(*one)) if is_needless else self._path(*one) for one in files]
+                files = [one for one in files if self._places.is_finished(one.step)]
+            paths = [self._places.path(*one) for one in files]
+            found[name] = list(map(ancient, paths)) if is_needless else paths
         return found
 
     def _would_not_compute(self, step: Step) -> bool:
         return self._places.is_finished(step) or self._places.is_stored(step)
-
-    def _is_there(self, given: Input) -> bool:
-        return self._places.is_finished(given.step) or self._path(*given).startswith(self._documented(*given))
-
-    def _path(self, step: Step, file: str) -> str:
-        if self.selection.describes or self.is_forced(step):
-            return f"{self._places.folder(step)}/{file}".removesuffix("/")
-        return self._places.path(step, file)
-
-    def _documented(self, step: Step, file: str) -> str:
-        return f"{self._places.documented(step)}/{file}"
 
     def files(self, wildcards: Any) -> list[str]:
         """The input function for the user's videos, labels and weights. Their content counts, and not their times."""
         step = self.step(wildcards)
         own = (path.as_posix() for path in (*step.files(), *self._weight_files(step)))
         files = [users_file(of) for of in own if of.isprintable() and not SPECIAL.search(of) and os.path.exists(of)]
-        if self._places.is_finished(step) and not self.is_forced(step):
+        # Deleted frames are decoded again only if a job reads them, which Snakemake sees by itself.
+        if self._places.is_finished(step, spared=CHECKED_WHEN_READ) and not self.is_forced(step):
             return files
         folder = self._places.folder(step)
         return files + self._newer_than([f"{folder}/{name}" for name in step.stage.outputs] or [folder])
@@ -226,7 +218,7 @@ class Rules:
 
     def _documented_files(self, step: Step) -> list[str]:
         names = (step.stage.outputs or [""]) if step.stage.is_published else ()
-        return [self._documented(step, name).removesuffix("/") for name in names]
+        return [f"{self._places.documented(step)}/{name}".removesuffix("/") for name in names]
 
     def _receipt(self, video: str, name: str) -> str:
         return f"{self.plan.results}/{video}/logs/publish.{name}.done"
@@ -234,13 +226,13 @@ class Rules:
     def unpublished(self, wildcards: Any) -> list[str]:
         """The input function for the results that a job publishes: the first output of each."""
         steps = [step for step in self._to_publish(wildcards)[0] if step.stage.is_published]
-        paths = [f"{self._places.folder(step)}/{step.stage.result}".removesuffix("/") for step in steps]
+        paths = [self._places.path(step, step.stage.result) for step in steps]
         return list(map(ancient, paths)) if self.selection.describes else paths
 
     def with_published(self, wildcards: Any) -> list[str]:
         """The input function for what else it waits for: the filter's statistics, which the report shows too."""
         steps, output = self._to_publish(wildcards)
-        paths = [f"{self._places.folder(step)}/filter.json" for step in steps if not step.stage.is_published]
+        paths = [self._places.path(step, "filter.json") for step in steps if not step.stage.is_published]
         is_current = not steps or (self.selection.describes and all(map(self._places.is_published, steps)))
         return paths + ([] if is_current else self._newer_than([output]))
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
 import numpy as np
 
@@ -14,14 +13,12 @@ from everypoint.base.artifacts.video import Read, VideoMeta, write_video
 from everypoint.config.cost import Cost
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.sources.discover import Entry
-from everypoint.data.video.sources.source_files import names_excluded_from_hash, source_files
 from everypoint.errors import InputError
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step
 
-VERSION = 5
-PIXELS_VERSION = 1  # counts for expensive stages in place of VERSION: raising it fits all models again
-OBJECTS_VERSION = 4  # counts for objects in place of VERSION, since models depend on them
+VERSION = 7
+PIXELS_VERSION = 6  # replaces VERSION for objects and expensive stages: raising it fits all models again
 
 logger = logging.getLogger(__name__)
 
@@ -70,29 +67,11 @@ def _ignored(step: Step) -> list[str]:
     return ["frames.max_side"] * (options.resize is not None) + ["frames.cut_threshold"] * (options.on_cut == "ignore")
 
 
-def _corrections(step: Step) -> int:
-    """1 for joined files that may overlap, whose repeated frames release 0.7 has kept; else 0."""
-    if (entry := step.video.entry) is None or not entry.further:
-        return 0
-    from everypoint.data.video.decoding.joined import may_overlap
-
-    return int(may_overlap(entry))
-
-
-def _former(step: Step, parts: dict[str, Any]) -> dict[str, Any] | None:
-    """A pickle and a folder counted as a whole. Frames with such keys stay, because their models would go with them."""
-    if names_excluded_from_hash(step.entry):
-        return parts | {"files": [step.video.content(source_files(step.entry)[0]), *parts["files"][1:]]}
-    return parts | {"pixels": None, "version": 4} if parts["pixels"] else None
-
-
 STAGE = Stage(
     __name__,
     role=Role.DECODING,
     outputs=("frames.npy", "video.json"),
     shown=("video.json",),
     ignored=_ignored,
-    corrections=_corrections,
-    former=_former,
     cost=lambda step: costs.frames(step.video.size, step.video.source_size),
 )

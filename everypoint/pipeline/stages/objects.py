@@ -2,7 +2,6 @@
 
 import logging
 from pathlib import Path
-from typing import Any
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.runs.notes import noted
@@ -13,7 +12,7 @@ from everypoint.errors import shown
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.objects import marked_objects, segmented
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.stages.framework.declaration import Stage, Step
+from everypoint.pipeline.stages.framework.declaration import Stage
 from everypoint.pipeline.stages.framework.video import job_footage
 
 VERSION = 6
@@ -63,19 +62,10 @@ def run(
     atomic.write_json(output, {"objects": rows, "marks": [mark._asdict() for mark in marks]})
 
 
-def _former(step: Step, parts: dict[str, Any]) -> dict[str, Any]:
-    """The files were a list, with the video's name only if they were not named after it."""
-    entry, video = step.entry, step.entry.path
-    paths = [entry.objects, *filter(None, [entry.drawn_objects])]
-    is_named = all(path.name.startswith(f"{video.name if video.is_dir() else video.stem}.") for path in paths if path)
-    return parts | {"files": [path and step.video.content(path) for path in paths] + [entry.name] * (not is_named)}
-
-
 STAGE = Stage(
     __name__,
     outputs=("objects.json",),
     weights=lambda step: [step.options],
-    former=_former,
     gpu_speed=30.0,
     cost=lambda step: step.options.cost(step.video.size),
     imports=("torch",),

@@ -3,20 +3,18 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any, cast
+from typing import cast
 
 from everypoint.base.artifacts.long_tracks import Labels
 from everypoint.base.artifacts.runs.fit_log import SNAPSHOTS
 from everypoint.base.artifacts.video import VideoMeta, load_meta
-from everypoint.config.depth import ZoeDepth
-from everypoint.config.models import Cadex
 from everypoint.config.trackers import ModelPreset
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 from everypoint.pipeline.clip.objects import objects_in
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, UserFile
+from everypoint.pipeline.stages.framework.declaration import Role, Stage, UserFile
 
 VERSION = 3
 
@@ -78,21 +76,6 @@ def labels_in(listing: Path | None, video: VideoMeta) -> Labels | None:
     return None if found is None else found.coarse
 
 
-def corrections(step: Step) -> int:
-    """1 if CaDeX++ learns from matches with ZoeDepth's prior, which was corrected to its authors' scale; else 0."""
-    preset, model = step.options, step.options.model
-    is_published = isinstance(model, Cadex) and not (preset.long_tracks or model.median_depth or model.prior_scale)
-    return int(is_published and isinstance(preset.depth, ZoeDepth))
-
-
-def _former(step: Step, parts: dict[str, Any]) -> dict[str, Any] | None:
-    """The annotations that score snapshots were among the files."""
-    entry = step.arguments.get("entry")
-    if not (entry and entry.annotations):
-        return None
-    return parts | {"files": [*parts["files"], step.video.content(entry.annotations)]}
-
-
 STAGE = Stage(
     __name__,
     per="preset",
@@ -104,8 +87,6 @@ STAGE = Stage(
     unkeyed=("annotations",),  # snapshots never change the fit
     reads_source=lambda step, _: bool(step.options.optimize.score_every) and step.entry.kind == "tapvid",
     methods=lambda step: [step.options.model, step.options.optimize],
-    corrections=corrections,
-    former=_former,
     loads_bundled_weights=True,
     gpu_speed=60.0,
     fits=True,

@@ -12,7 +12,7 @@ from everypoint.base.artifacts.runs.key import UNFINISHED
 from everypoint.base.artifacts.stored_tracks import load_tracks, save_tracks, save_tracks_csv
 from everypoint.base.artifacts.video import load_meta
 from everypoint.config.cost import Cost
-from everypoint.config.trackers import ModelPreset, PluginPreset, Preset
+from everypoint.config.trackers import PluginPreset, Preset
 from everypoint.data.video.sources.discover import Entry
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.objects import objects_in
@@ -114,18 +114,12 @@ def _cost(step: Step) -> Cost:
     return step.video.config.geometry.with_settling(cost, size, points)
 
 
-def _corrections(step: Step) -> int:
-    """1 for a model of long tracks, whose confidence now shows where it has missed what moves; else 0."""
-    return int(isinstance(step.options, ModelPreset) and step.options.long_tracks is not None)
-
-
 STAGE = Stage(
     __name__,
     per="preset",
     outputs=("tracks.npz", "tracks.csv"),
     kept=("tracks.npz",),
     relabel=relabel,
-    corrections=_corrections,
     reads_source=lambda step, frames: not step.arguments.get("resized") and load_meta(frames).shrunk,
     weights=lambda step: [] if step.options.fits_model else [step.options],  # a fitted model needs none
     loads_bundled_weights=True,

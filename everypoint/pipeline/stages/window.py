@@ -231,7 +231,6 @@ STAGE = Stage(
     sections=lambda _: (),  # those of its inner steps count
     unkeyed=("annotations",),
     inner=inner_steps,
-    corrections=optimize.corrections,
     gpu_speed=60.0,
     gpu_choice=gpu_by_preset,
     fits=True,

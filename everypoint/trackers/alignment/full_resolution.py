@@ -11,7 +11,7 @@ import contextlib
 import functools
 import logging
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import TYPE_CHECKING, Protocol
 
 import numpy as np
@@ -19,7 +19,7 @@ from scipy.linalg import solveh_banded
 
 from everypoint.base.array_trees import by_frame, take
 from everypoint.base.host.threads import for_each
-from everypoint.base.track_arrays import TrackArrays, TracksWithError, batches, concatenate_tracks
+from everypoint.base.track_arrays import TracksWithError, batches, concatenate_tracks
 from everypoint.errors import InputError
 from everypoint.geometry import index_to_raster, inside_index, length, raster_to_index
 from everypoint.trackers.alignment.patch_loops import align
@@ -49,13 +49,6 @@ class Video(Protocol):
     def frames(self) -> np.ndarray: ...
     @property
     def originals(self) -> Originals | None: ...
-
-
-def in_batches(finish: Callable[..., TracksWithError], found: TrackArrays, queries: np.ndarray) -> TracksWithError:
-    """``finish`` the tracks of queries [N, 3], as many at a time as share one decoding of the original frames."""
-    return concatenate_tracks(
-        finish(found.columns(rows), queries[rows]) for rows in batches(len(queries), POINTS_PER_DECODING)
-    )
 
 
 @contextlib.contextmanager

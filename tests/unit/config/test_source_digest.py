@@ -118,4 +118,3 @@ def test_other_packages_count_if_they_belong_to_the_project(line, place, tmp_pat
             (root / package / "model.py").write_text(f"SPEED = {speed}\n")
         digests.add(source_digest("probe", "track"))
     assert len(digests) == 1 + IMPORTS[line]
-    assert len({digest.partition("+")[0] for digest in digests}) == 1  # that of earlier releases

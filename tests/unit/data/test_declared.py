@@ -14,7 +14,6 @@ from everypoint.data.points.reading import read_labels
 from everypoint.data.video.decoding.decode import read_frames
 from everypoint.data.video.masks import read_stored
 from everypoint.data.video.sources.discover import only_entry
-from everypoint.pipeline.stages.framework.misread import was_misread
 from tests.unit.data.video.clips import pattern
 from tests.unit.data.video.decoding.test_stack_axes import with_clean_aperture
 
@@ -45,7 +44,6 @@ def test_an_unused_sample_is_no_transparency(tmp_path: Path, is_stack: bool, ext
     frames, meta = read_frames(entry, AS_IS)
     assert np.array_equal(frames, colours)
     assert any("transparency" in text for text in meta.warnings) == (is_stack and "unassalpha" in extra)
-    assert was_misread(entry)
 
 
 def test_an_empty_unused_sample_does_not_erase_a_mask(tmp_path: Path) -> None:

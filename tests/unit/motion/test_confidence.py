@@ -83,16 +83,14 @@ def test_a_refined_model_has_the_tracks_and_ratings_of_the_selection(model, monk
     np.testing.assert_equal(tracked(model, refine=True), *decided)
 
 
-def test_a_file_keeps_the_rule_that_its_model_was_fitted_with(model, tmp_path):
+def test_a_file_without_a_calibration_tracks_by_its_model_alone(model, tmp_path):
     save_model(path := tmp_path / "model.pt", model)
     np.testing.assert_equal(tracked(load_model(path)), tracked(model))
     content = torch.load(path, weights_only=True)
     del content["calibrated"]  # as in the files of earlier releases
     torch.save(content, path)
     np.testing.assert_equal(tracked(load_model(path)), model_tracks(model, QUERIES))
-    found, (xy, visible, _) = tracked(load_model(path), refine=True), made.truth(QUERIES)
-    assert len(found) == 3  # without errors, as then
-    assert np.median(np.abs(found.tracks - xy.swapaxes(0, 1))[visible.T]) < 0.1
+    np.testing.assert_equal(tracked(load_model(path), refine=True), model_tracks(model, QUERIES))
 
 
 @pytest.mark.slow_repeats

@@ -26,7 +26,6 @@ import torch.nn.functional as F
 from cachetools import LRUCache
 from torch import Tensor
 
-from everypoint.base.artifacts.folder import sha256_of
 from everypoint.base.networks.raft_encoder import to_network_range
 from everypoint.base.networks.reuse import reused
 from everypoint.base.numerics.overlap import one_ahead, to_host
@@ -47,8 +46,6 @@ logger = logging.getLogger(__name__)
 SMALLEST_SIDE = 128  # four levels of correlation need 16 cells of 8 pixels
 CACHE_BYTES = 2**30  # memory for encoded frames in a session
 HALVINGS = 3  # how often a call that does not fit in memory is divided by two
-USED = {"iterations", "warm_start", "precision", "batch", "lookup", "volume_gib"}  # options that may touch the last bit
-ADDED = {"refine", "converged_px"}  # count only if they are set, so that earlier releases' parts are resumed
 
 
 def padding(size: tuple[int, int], multiple: int = 8) -> tuple[int, int, int, int]:
@@ -212,11 +209,6 @@ class RaftSession:
 
 class RaftBackend(Pretrained):
     """RAFT, large or small depending on the weight file."""
-
-    def describe(self) -> dict[str, Any]:
-        used = USED | {name for name in ADDED if getattr(self._options, name)}
-        options = self._options.model_dump(include=used) | {"precision": self._precision}
-        return {"kind": "raft", "weights": sha256_of(self.weights), **options}
 
     @property
     def _precision(self) -> str:

@@ -99,11 +99,6 @@ class Stream:
         return (self.width, self.height) if self.turned else (self.height, self.width)
 
     @property
-    def is_cropped(self) -> bool:
-        """Whether its container states a crop."""
-        return any(self.crop)
-
-    @property
     def deep_pixels(self) -> str:
         """The format of 16 bits in which ``levels`` apply."""
         return "gray16le" if self.pixels.startswith("gray") else "rgb48le"

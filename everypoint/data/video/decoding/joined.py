@@ -1,9 +1,7 @@
 """Several video files that are read in place as one recording, with continuous frame numbers and times."""
 
 import bisect
-import contextlib
 import dataclasses
-import itertools
 import math
 from collections.abc import Generator, Iterator
 from pathlib import Path
@@ -14,7 +12,7 @@ import numpy as np
 from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.cache import cached_per_file
-from everypoint.data.video.decoding.ffmpeg import Stream, header_of, probe
+from everypoint.data.video.decoding.ffmpeg import Stream, probe
 from everypoint.data.video.decoding.frame_stream import FrameStream
 from everypoint.data.video.decoding.notes import damage, format_notes, gap_notes
 from everypoint.data.video.decoding.packets import FrameIndex, frame_index
@@ -33,9 +31,6 @@ CACHED_FILES = 1024
 MAX_NOTES = 10
 COMPARED_FRAMES = 4  # at the start of a file that may overlap with the one before
 MAX_OVERLAP_SECONDS = 30.0
-MAX_ROUNDING_FRAMES = 2  # by which the headers of seamless files may seem to overlap
-
-_cached_header = cached_per_file(CACHED_FILES)(header_of)
 
 
 class Chapter(NamedTuple):
@@ -72,21 +67,6 @@ def _chapter(path: Path) -> Chapter:
     notes += gap_notes(stream, times, FramesOptions())
     named = [f"{shown(path.name)}: {one}" for one in notes]
     return Chapter(stream, index, [time - times[0] for time in times], named, log.restarts, times[0])
-
-
-def may_overlap(entry: Entry) -> bool:
-    """Whether the headers and names of joined videos suggest that one repeats the last frames of another."""
-    return any(-gap.seconds * fps > MAX_ROUNDING_FRAMES for gap, fps in gaps_by_headers(entry))
-
-
-def gaps_by_headers(entry: Entry) -> Iterator[tuple[Gap, float]]:
-    """The gaps between joined videos by their headers and names, each with the rate of the file before it."""
-    with contextlib.suppress(InputError):  # TIFF files, or a video whose job explains the error
-        for before, after in itertools.pairwise(map(_cached_header, entry.files)):
-            seconds = before.duration or 0
-            if before.container == "matroska/webm":  # its duration includes the time before its start
-                seconds -= before.start
-            yield gap_between(before, after, seconds, entry.clock), before.fps or STILL_FPS
 
 
 def _repeated(last: Chapter, chapter: Chapter, gap: Gap) -> int:

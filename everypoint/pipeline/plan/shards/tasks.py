@@ -140,8 +140,7 @@ class TaskMaker:
         """The task of a clip, or that of its first shot."""
         (entry,), own = with_clocks(self._config, [clip]), options_of(clip, self._config)
         kinds = entry.kind, reader_of(entry), *[name for name, value in vars(entry).items() if value is None]
-        corrections = entry.further and Chain(Video(self._config, entry.name, entry), {}).frames.version()
-        key = own and own.model_dump_json(exclude={"methods"}), kinds, corrections
+        key = own and own.model_dump_json(exclude={"methods"}), kinds
         if key not in self._resolved:
             self._resolved[key] = self._resolve(entry, own or VideoOptions(), kinds)
         config, options = self._resolved[key]
@@ -187,7 +186,7 @@ class TaskMaker:
 
     def _version(self, steps: list[Step]) -> str:
         """The column ``version``: ``3.3.22`` for frames, queries and the preset's stages, then ``+objects:7``."""
-        versions = {step.stage.name: step.version() for step in steps}
+        versions = {step.stage.name: step.stage.version for step in steps}
         own = (step.stage.name for step in steps if step.stage.per == "method" or step.stage.name in OF_THE_PRESET)
         first = dict.fromkeys(("frames", "queries", *own))
         text = ".".join(str(versions.pop(name)) for name in first)

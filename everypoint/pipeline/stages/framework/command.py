@@ -170,9 +170,8 @@ class Command:
             paths, skipped = source_files(step.entry), names_excluded_from_hash(step.entry)
             ExpectedFiles(paths, content, Path(CACHE), snapshot, has_end, skipped).check()
         step.video.shot = shot_of(inputs)
-        # The plan has chosen among the variants of a key, so take the one that it has named.
-        keys = Keys(lacks_weights=lambda _, key: key.digest != wanted, is_made=lambda _, key: key.digest == wanted)
-        key = keys.derive(step, inputs)
+        # The plan has chosen whether the optional weights count, so take the key that it has named.
+        key = Keys(lacks_weights=lambda _, key: key.digest != wanted).derive(step, inputs)
         files = [*step.files(), *filter(None, (weight_file(name) for name, _ in weights_of(step)))]
         if key.digest == wanted:
             source = source_files(step.entry) if state and self._reads_source else []

@@ -146,10 +146,6 @@ class Step:
         found = self.stage.excerpt and self.stage.excerpt(self)
         return fingerprint_of(repr(found))[:16] if found else ""
 
-    def version(self) -> int:
-        """That of the stage, plus the corrections that concern only steps such as this one."""
-        return self.stage.version + self.stage.corrections(self)
-
     def uses_gpu(self) -> bool:
         """Whether it computes on a GPU if it gets one."""
         return self.stage.gpu_speed is not None and self.stage.needs_device(self)
@@ -193,8 +189,6 @@ class Stage:
         weights: the options that name the weights which it loads.
         loads_bundled_weights: whether it runs our trackers, whose weights ``EVERYPOINT_TRAINED`` can replace.
         inner: the steps that it runs itself.
-        corrections: how many corrections have changed a step's result without raising ``VERSION`` for all others.
-        former: the parts of a key as the last release had them, so that results with that key stay.
 
         gpu_speed: the cores that one GPU replaces in the cost's ``device_seconds``; not measured.
             None: it never uses a GPU.
@@ -228,8 +222,6 @@ class Stage:
     weights: Callable[[Step], Iterable[Options]] = lambda _: ()
     loads_bundled_weights: bool = False
     inner: Callable[[Step], Sequence[Step]] | None = None
-    corrections: Callable[[Step], int] = lambda _: 0
-    former: Callable[[Step, dict[str, Any]], dict[str, Any] | None] = lambda *_: None
 
     gpu_speed: float | None = None
     needs_device: Callable[[Step], bool] = lambda _: True

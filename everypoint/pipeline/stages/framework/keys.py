@@ -27,7 +27,6 @@ from everypoint.data.video.sources.source_files import source_files
 from everypoint.errors import AssetError
 from everypoint.pipeline.stages import frames as frames_stage
 from everypoint.pipeline.stages.framework.declaration import CIRCUMSTANCES, Role, Stage, Step, stage_named
-from everypoint.pipeline.stages.framework.misread import was_misread
 from everypoint.trackers.bundled import VARIABLE as TRAINED
 
 PATHS = ("depth.folder", "geometry.depth.folder", "sparse.tracks.file", "optimize.array_folder")  # only content counts
@@ -42,7 +41,6 @@ class Keys:
 
     Args:
         lacks_weights: whether a step must do without its optional weights. It also gets the step's key with them.
-        is_made: whether a step has a result with a key that the last release has derived in another way.
         frames: the key of frames that no stage decodes, such as an array.
         objects: the key of objects that no stage segments; empty if there are none.
         reads_clips: False leaves out the content of videos and of the files beside them, as the plan of shards does.
@@ -51,13 +49,12 @@ class Keys:
     def __init__(
         self,
         lacks_weights: Choice = lambda *_: False,
-        is_made: Choice = lambda *_: False,
         *,
         frames: Key | None = None,
         objects: str | None = None,
         reads_clips: bool = True,
     ) -> None:
-        self._lacks_weights, self._is_made, self._reads_clips = lacks_weights, is_made, reads_clips
+        self._lacks_weights, self._reads_clips = lacks_weights, reads_clips
         self._frames, self._objects = frames, objects
         self._keys: dict[tuple[Any, ...], Key] = {}
         self._methods: dict[_Choices, _Methods] = {}
@@ -78,19 +75,16 @@ class Keys:
         stage, methods = step.stage, self._methods[choices]
         parts = {
             "stage": stage.folder,
-            "version": step.version(),
+            "version": stage.version,
             "options": methods.settings,
             "shot": step.arguments.get("shot") if stage.role is Role.DECODING else shot_of(inputs),
             "files": _files(step) if self._reads_clips else None,
             "pixels": step.video.pixel_content() if self._reads_clips and stage.folder == "frames" else None,
-            "misread": self._reads_clips and stage.folder == "frames" and was_misread(step.entry),
             "weights": methods.weights,
             "plugins": methods.plugins,
             "inputs": self._inputs(step, inputs),
         }
         key = Key.of(parts, methods.options)
-        if self._reads_clips and (former := stage.former(step, parts)):
-            key = old if self._is_made(step, old := Key.of(former, key.options)) else key
         if methods.has_optional_weights and self._lacks_weights(step, key):
             return Key.of(parts | {"missing weights": DEFAULT_WEIGHTS}, key.options)
         return key
@@ -117,24 +111,19 @@ def _frames_for(stage: Stage, frames: Key) -> str:
     """The digest by which frames count in the key of a stage.
 
     A new version of their stage must outdate no model. So expensive stages count only the pixels, and objects, which
-    models read, count a version of their own.
+    models read, count only the version of the pixels.
     """
     if stage.role is Role.EXPENSIVE:
         return _pixels(frames)
     if stage.folder != "objects" or "version" not in frames.parts:
         return frames.digest
-    return Key.of({**frames.parts, "version": frames_stage.OBJECTS_VERSION + _corrections_in(frames)}, {}).digest
-
-
-def _corrections_in(frames: Key) -> int:
-    """By how much the version of these very frames exceeds that of their stage."""
-    return int(max(0, frames.parts.get("version", 0) - frames_stage.VERSION))
+    return Key.of({**frames.parts, "version": frames_stage.PIXELS_VERSION}, {}).digest
 
 
 def _pixels(frames: Key) -> str:
     """The key of the frames alone. Their times and their description do not affect an expensive stage."""
     parts, files = dict(frames.parts), frames.parts.get("files")
-    parts["version"] = [frames_stage.PIXELS_VERSION, _corrections_in(frames)]
+    parts["version"] = frames_stage.PIXELS_VERSION
     parts["inputs"] = parts.get("shot") and stage_named("shots").version  # a shot depends on how cuts are found
     if isinstance(files, list):
         content, kind, *others = files

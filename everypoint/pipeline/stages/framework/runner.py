@@ -46,7 +46,7 @@ class Runner:
         self._store, self._frames = store, folder / "frames"
         if store:
             lacks = lacking_weights(is_in(store), functools.partial(has_optional_weights, footage.config.assets))
-            self._keys = Keys(lacks, is_in(store), frames=frames, objects=objects_key)
+            self._keys = Keys(lacks, frames=frames, objects=objects_key)
             self._frames /= fingerprint_of([footage.meta.as_json(), frames and frames.digest])[:12]
 
     def made(self, step: Step) -> Path:

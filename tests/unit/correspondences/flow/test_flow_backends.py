@@ -17,7 +17,7 @@ from everypoint.correspondences.flow import dis, on_device
 from everypoint.correspondences.flow.base import GroupedFlows
 from everypoint.correspondences.flow.dis import DisBackend
 from everypoint.correspondences.flow.raft import backend as raft
-from everypoint.correspondences.flow.raft.backend import ADDED, USED, RaftBackend, RaftSession, padding
+from everypoint.correspondences.flow.raft.backend import RaftBackend, RaftSession, padding
 from everypoint.correspondences.flow.raft.network import FrameCode, RaftNetwork
 from everypoint.errors import AssetError
 from tests.shared import ROOT, shared
@@ -304,7 +304,7 @@ def test_raft_reads_read_only_frames():
 
 def test_raft_weights_that_are_not_there_are_one_sentence(tmp_path):
     with pytest.raises(AssetError, match="nowhere.pth"):
-        RaftBackend(Raft(weights=str(tmp_path / "nowhere.pth"))).describe()
+        RaftBackend(Raft(weights=str(tmp_path / "nowhere.pth"))).open(shifted_texture(2, (64, 72)))
 
 
 @pytest.mark.slow
@@ -355,17 +355,6 @@ def test_published_raft_on_real_frames_is_one_whatever_its_costs():
         for source, flows in wanted.items():
             difference = np.linalg.norm(decode_flow(found[source]) - flows, axis=-1)
             assert (np.median(difference, axis=(1, 2)) < 0.05).all(), change  # half of an encoded step is 0.016
-
-
-@pytest.mark.slow
-def test_description_names_all_that_the_flows_depend_on():
-    base = Raft(weights=str(things()))
-    described = base.open().describe()
-    changes = {"iterations": 3, "batch": 2, "warm_start": True, "precision": "bfloat16", "lookup": "sampled"}
-    changes |= {"volume_gib": 1.0, "refine": True, "converged_px": 8}
-    for change in ({key: value} for key, value in changes.items()):
-        assert base.model_copy(update=change).open().describe() != described
-    assert Raft.model_fields.keys() - {"kind", "weights", "gaps"} == USED | ADDED
 
 
 @pytest.mark.slow_repeats

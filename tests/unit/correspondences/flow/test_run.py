@@ -13,6 +13,7 @@ from everypoint.config.flow import Dis, Raft
 from everypoint.correspondences.flow import stored as run
 from everypoint.correspondences.flow.dis import DisSession
 from everypoint.correspondences.flow.sweeps import calls
+from everypoint.pipeline.plan.in_process import frames_hash
 from tests.unit.correspondences.flow.scenes import SHIFT, interior, shifted_texture
 from tests.unit.correspondences.flow.weights import random_network
 
@@ -20,8 +21,8 @@ OPTIONS = Dis(quality="ultrafast", gaps=(1, 2))
 FRAMES = shifted_texture(6, (48, 64))
 
 
-def compute(folder, *, frames=FRAMES, options=OPTIONS, part=(0, 1)) -> int:
-    return run.compute_flows(frames, options, part, folder, "cpu", "abc")
+def compute(folder, *, frames=FRAMES, options=OPTIONS, part=(0, 1), key="abc") -> int:
+    return run.compute_flows(frames, options, part, folder, "cpu", key)
 
 
 def hashes(folder) -> dict[str, str]:
@@ -157,16 +158,9 @@ def test_what_goes_through_a_network_together_does_not_depend_on_what_was_finish
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "change",
-    [
-        {"frames": FRAMES[::-1]},
-        {"options": OPTIONS.model_copy(update={"quality": "fast"})},
-        {"options": OPTIONS.model_copy(update={"composed": 2})},
-        {"part": (0, 2)},
-    ],
-)
-def test_an_interrupted_run_of_other_work_is_not_taken_over(tmp_path, monkeypatch, change):
+def test_an_interrupted_run_with_another_key_is_not_taken_over(tmp_path, monkeypatch):
+    monkeypatch.setattr(flows, "BLOCK_MB", 0.0)  # a file per source
+    change = {"frames": FRAMES[::-1], "key": "other"}
     with monkeypatch.context() as patch:
         interrupt(patch, 4)
         with pytest.raises(KeyboardInterrupt):
@@ -192,8 +186,8 @@ def test_the_end_is_said_in_the_log(tmp_path, caplog):
 
 
 def test_the_hash_of_frames_sees_pixels_and_shape():
-    assert run.frames_hash(FRAMES) == run.frames_hash(FRAMES.copy())
-    assert run.frames_hash(FRAMES) != run.frames_hash(FRAMES.reshape(6, 64, 48, 3))
+    assert frames_hash(FRAMES) == frames_hash(FRAMES.copy())
+    assert frames_hash(FRAMES) != frames_hash(FRAMES.reshape(6, 64, 48, 3))
     changed = FRAMES.copy()
     changed[5, 47, 63, 2] ^= 1
-    assert run.frames_hash(FRAMES) != run.frames_hash(changed)
+    assert frames_hash(FRAMES) != frames_hash(changed)

@@ -7,7 +7,6 @@ import sys
 import pytest
 import yaml
 
-from everypoint.data.assets import cache as places
 from everypoint.data.assets.fetch import fetch, fetch_asset, is_at_hand
 from everypoint.errors import AssetError
 from tests.shared import offline
@@ -137,13 +136,7 @@ def test_the_original_follows_and_then_stays_valid(ported, server):
 # --------------------------------------------------------------------------------------------------------- folders
 
 
-def test_new_files_go_into_the_systems_cache_and_old_ones_stay(server, home, tmp_path):
-    old = home / ".cache" / "everypoint" / "thing" / "thing.bin"
-    old.parent.mkdir(parents=True)
-    old.write_bytes(DATA)
+def test_files_go_into_the_systems_cache(server, home, tmp_path):
     server.files["/thing.bin"] = DATA
-    assert fetch_asset(an_asset(server.url("/thing.bin"), data=DATA)) == old
-    assert server.seen == []
-    new = fetch_asset(an_asset(server.url("/thing.bin"), data=DATA, name="other"))
-    assert new == tmp_path / "scratch" / "everypoint" / "other" / "thing.bin"
-    assert places.cache_entry("thing", tmp_path / "named") == tmp_path / "named" / "thing"
+    new = fetch_asset(an_asset(server.url("/thing.bin"), data=DATA))
+    assert new == tmp_path / "scratch" / "everypoint" / "thing" / "thing.bin"

@@ -163,15 +163,6 @@ def test_hours_without_a_gpu_are_announced():
     assert not list(advice(needs_of("omnimotion", device="cuda")))
 
 
-def test_only_the_models_whose_depth_was_corrected_have_a_later_version():
-    def version(name, **changes):
-        return needs_of(name, **{name: changes}).plan.step("a", "optimize").version()
-
-    unchanged = version("omnimotion-depth")
-    assert version("cadex") == version("cadex-nomatch") == unchanged + 1
-    assert version("cadex-fast") == version("cadex", depth={"kind": "constant"}) == unchanged
-
-
 def test_cadex_as_published_warns_once_for_all_videos():
     (sentence,) = advice(needs_of("cadex", "cadex-fast", device="cuda"))
     assert sentence.startswith("cadex learns from pairwise matches")

@@ -70,15 +70,15 @@ def test_a_key_runs_the_stages_that_depend_on_it(preset, changes, stages):
 
 # If one changes, users' models are fitted again. Change it only with a correction of these models.
 MODEL_KEYS = {
-    "cadex": "322c38cb",
-    "cadex-fast": "4d807a16",
-    "cadex-nomatch": "e4056ff7",
-    "motion-model": "ef8e5785",
-    "omnimotion": "49255f96",
-    "omnimotion-depth": "ddb935fc",
-    "omnimotion-fast": "114acb2d",
-    "omnimotion-lite": "affc6e36",
-    "omnimotion-raft": "59ce1045",
+    "cadex": "23e40af2",
+    "cadex-fast": "af9653e6",
+    "cadex-nomatch": "1a8c0f7f",
+    "motion-model": "ab60ea6f",
+    "omnimotion": "bb24bc53",
+    "omnimotion-depth": "6ea6c1e3",
+    "omnimotion-fast": "f6dc72cc",
+    "omnimotion-lite": "2cc1dbd3",
+    "omnimotion-raft": "cd856a76",
 }
 
 

@@ -15,7 +15,6 @@ from everypoint.base.artifacts.rates import played
 from everypoint.base.artifacts.stored_tracks import save_tracks_csv
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.decoding.decode import read_frames
-from everypoint.data.video.decoding.joined import may_overlap
 from everypoint.data.video.lazy import LazyFrames
 from everypoint.data.video.reader import Reader
 from everypoint.data.video.sources.discover import Entry, discover
@@ -24,7 +23,6 @@ from everypoint.data.video.timing.chapters import recording_files
 from everypoint.errors import InputError
 from everypoint.interfaces.viewer.frames import open_frames
 from everypoint.interfaces.viewer.videos import joined_video
-from everypoint.pipeline.stages.framework.misread import was_misread
 from tests.unit.data.video.clips import LOSSLESS, encode, pattern, run
 from tests.unit.trackers.live.scenes import sliding
 
@@ -182,8 +180,6 @@ def test_frames_that_the_next_file_repeats_count_once(tmp_path, overlap):
     assert np.abs(found.astype(int) - frames).mean(axis=(1, 2, 3)).max() < 8  # H.264 is lossy
     np.testing.assert_allclose(meta.timestamps, np.arange(80) / 10)
     assert (meta.file_starts, meta.warnings) == ([0, 40], [])
-    assert may_overlap(entry) == (overlap > 2)  # so models of all its frames are fitted again
-    assert not may_overlap(entry.with_clock("none"))
     np.testing.assert_array_equal(LazyFrames(entry, meta)[39:42], found[39:42])
 
 
@@ -212,10 +208,9 @@ def test_separate_videos_of_a_drone_or_a_gopro_get_no_advice(tmp_path, caplog):
 def test_seamless_files_whose_rounded_names_suggest_an_overlap_keep_all_frames(tmp_path, speed):
     frames = sliding(68, speed)[:, :96, :128]
     files = [encode(tmp_path / f"20240503_17040{n}.mp4", of, *H264) for n, of in ((0, frames[:48]), (4, frames[48:]))]
-    meta = read(entry := joined_entry(files))[1]
+    meta = read(joined_entry(files))[1]
     np.testing.assert_allclose(meta.timestamps, np.arange(68) / 10)
     assert meta.warnings == []
-    assert (was_misread(entry), was_misread(entry.with_clock("none"))) == (True, False)
 
 
 @pytest.mark.slow
