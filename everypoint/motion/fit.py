@@ -42,62 +42,48 @@ LEAST_MATCHES = 64
 logger = logging.getLogger(__name__)
 
 
-class PluginInputs(NamedTuple):
-    """What losses and sampling rules read, besides the frames and the depth prior."""
+class FitInputs(NamedTuple):
+    """What the fit of one video reads."""
 
-    name: str  # of the whole video
-    features: Path | None
-    arrays: Mapping[str, Path]  # the user's, by name
+    data: Path  # the file of the preset's long tracks or matches
+    frames: Path  # their folder
+    depth: Path | None = None  # the prior
+    labels: np.ndarray | None = None  # [T, h, w] of objects, which order the first depth of long tracks
+    start: Path | None = None  # a finished model to train further
+    annotations: Annotations | None = None  # which score the snapshots of ``optimize.score_every``
+    # Only losses and sampling rules read these:
+    features: Path | None = None
+    arrays: Mapping[str, Path] = {}  # the user's, by name
+    video: str = ""  # the name of the whole video, if the frames are a part of it
 
 
-def optimize(
-    data_path: Path,
-    frames_folder: Path,
-    preset: ModelPreset,
-    out_folder: Path,
-    device: torch.device,
-    seed: int,
-    depth_path: Path | None = None,
-    name: str = "",
-    labels: np.ndarray | None = None,
-    start: Path | None = None,
-    annotations: Annotations | None = None,
-    key: str = "",
-    plugin_inputs: PluginInputs | None = None,
-) -> None:
-    """Write ``model.pt``, ``train.jsonl`` and ``events/`` into ``out_folder``, resuming a killed run if there is one.
+def optimize(inputs: FitInputs, setup: Setup, folder: Path, *, name: str = "", key: str = "") -> None:
+    """Write ``model.pt``, ``train.jsonl`` and ``events/`` into ``folder``. ``name`` is that of the preset.
 
-    ``data_path`` is the file of the preset's long tracks or matches, and ``name`` is the preset's. ``labels``
-    [T, h, w] of objects order the first depth of long tracks. ``start`` is a finished model to train further.
-    The snapshots of ``optimize.score_every`` are scored against ``annotations``. A checkpoint is resumed only with the
-    same ``key`` of the result.
-
+    The checkpoint of a killed fit is resumed if it has the same ``key``, which is that of the result.
     Raises :class:`InputError` if the video has too few matches, :class:`TrainingError` if it diverges at any rate.
     """
-    meta = load_meta(frames_folder)
-    data = _tracks(data_path, meta) if preset.long_tracks else _matches(data_path, meta.name)
-    if labels is not None and isinstance(data, LongTracks):
-        data = with_objects(data, labels)
-    inputs = plugin_inputs or PluginInputs(meta.name, None, {})
-    prior_scale = _prior_scale(preset, depth_path) if depth_path else 1.0
-    frames, prior = load_frames(frames_folder), load_depth(depth_path) if depth_path else None
-    if prior and prior_scale != 1:
-        prior = prior[0] * np.float32(prior_scale), prior[1]
+    preset, device, meta = setup.preset, torch.device(setup.device), load_meta(inputs.frames)
+    data = _tracks(inputs.data, meta) if preset.long_tracks else _matches(inputs.data, meta.name)
+    if inputs.labels is not None and isinstance(data, LongTracks):
+        data = with_objects(data, inputs.labels)
+    frames, prior = load_frames(inputs.frames), _prior(preset, inputs.depth) if inputs.depth else None
     images = enlarged(frames, data.size)
-    checkpoints = Checkpoints(out_folder / "checkpoints", key)
+    checkpoints = Checkpoints(folder / "checkpoints", key)
     # torch adds up gradients in an order that depends on its threads; the compiled loops use the shared pool instead
     with products_in(preset.optimize.matmul, device), torch_on_one_thread():
-        trainer = prepare(data, preset, device, seed, images, prior)
+        trainer = prepare(data, preset, device, setup.seed, images, prior)
         if preset.optimize.losses_and_rule:
-            trainer.plugins.video = TrainingVideo(inputs.name, meta, _maps(inputs, meta, frames, prior), device)
+            maps = _maps(inputs, meta, frames, prior)
+            trainer.plugins.video = TrainingVideo(inputs.video or meta.name, meta, maps, device)
         trainer.model.video, trainer.model.preset = meta, name
         trainer.model.plugin_code = installed_code(preset.model)
         check_reloading(trainer.model)
         trainer.accelerate()  # on the initial weights: near an optimum, rounding decides a gradient's direction
-        if start:
-            _start_from(start, trainer, meta)
+        if inputs.start:
+            _start_from(inputs.start, trainer, meta)
         every = preset.optimize.score_every
-        snapshots = Snapshots(out_folder, every, annotations) if every else None
+        snapshots = Snapshots(folder, every, inputs.annotations) if every else None
         fitting = Fitting(trainer, checkpoints, Pictures(images, preset.optimize.pictures), snapshots)
         try:
             fitting.train()
@@ -110,8 +96,13 @@ def optimize(
     trainer.model.fitted_on = fitting.fitted_on
     trainer.model.inference = inference_options(preset)
     trainer.model.loss_state = trainer.plugins.parameters.values()
-    save_model(out_folder / "model.pt", trainer.model)
+    save_model(folder / "model.pt", trainer.model)
     checkpoints.clear()
+
+
+def _prior(preset: ModelPreset, path: Path) -> Prior:
+    (depth, mask), scale = load_depth(path), _prior_scale(preset, path)
+    return depth if scale == 1 else depth * np.float32(scale), mask
 
 
 def _prior_scale(preset: ModelPreset, depth_path: Path) -> float:
@@ -125,7 +116,7 @@ def _prior_scale(preset: ModelPreset, depth_path: Path) -> float:
     return CADEX_MAX_DEPTH / made_by["max_depth"] if made_by.get("kind") == "zoedepth" else 1.0
 
 
-def _maps(inputs: PluginInputs, meta: VideoMeta, frames: np.ndarray, prior: Prior | None) -> dict[str, np.ndarray]:
+def _maps(inputs: FitInputs, meta: VideoMeta, frames: np.ndarray, prior: Prior | None) -> dict[str, np.ndarray]:
     """The maps of a :class:`TrainingVideo`."""
     maps = {COLOURS: frames} | {ARRAY + name: read_array(path, meta) for name, path in inputs.arrays.items()}
     if inputs.features:

@@ -48,16 +48,25 @@ def run(
     Plug-ins read the ``features`` and the ``arrays`` that they have declared. ``video`` is the video's name.
     """
     from everypoint.data.video.sidecars import read_annotations
-    from everypoint.motion.fit import PluginInputs, optimize
+    from everypoint.motion.fit import FitInputs, optimize
+    from everypoint.motion.training.setup import Setup
 
     place = prepare(device, threads=1)  # torch adds up gradients in an order that depends on the number of threads
     described = load_meta(frames.parent)
     labels = labels or labels_in(objects, described)
-    known = labels(range(described.frames)) if labels and options.long_tracks else None
-    truth = read_annotations(entry, described) if entry and options.optimize.score_every else None
-    name, data = entry.name if entry else video, cast(Path, long_tracks or matches)
-    more = PluginInputs(name, features, _checked_arrays(arrays or {}, options, name))
-    optimize(data, frames.parent, options, output.parent, place, seed, depth, preset, known, start, truth, digest, more)
+    name = entry.name if entry else video
+    inputs = FitInputs(
+        cast(Path, long_tracks or matches),
+        frames.parent,
+        depth=depth,
+        labels=labels(range(described.frames)) if labels and options.long_tracks else None,
+        start=start,
+        annotations=read_annotations(entry, described) if entry and options.optimize.score_every else None,
+        features=features,
+        arrays=_checked_arrays(arrays or {}, options, name),
+        video=name,
+    )
+    optimize(inputs, Setup(options, place, seed), output.parent, name=preset, key=digest)
 
 
 def _checked_arrays(arrays: dict[str, Path | None], preset: ModelPreset, video: str) -> dict[str, Path]:

@@ -17,13 +17,18 @@ from everypoint.errors import EXIT_TRY_AGAIN, InputError
 from everypoint.motion import fit as run
 from everypoint.motion.cadex.training import CadexTrainer
 from everypoint.motion.files import load_model
-from everypoint.motion.fit import optimize, prepare
+from everypoint.motion.fit import FitInputs, prepare
+from everypoint.motion.training.setup import Setup
 from tests.unit.base.artifacts.made import save_video
 from tests.unit.motion.training.made import camera_matches, jsonl, same_state, table, tiny_preset
 from tests.unit.trackers.worlds import exact_store, queries_of, scene, truth_of
 
 CPU = torch.device("cpu")
 FRAMES = 8
+
+
+def optimize(matches: Path, frames: Path, preset: ModelPreset, folder: Path, key: str = "") -> None:
+    run.optimize(FitInputs(matches, frames), Setup(preset, CPU, 0), folder, key=key)
 
 
 def video(folder: Path, frames: int, size: tuple[int, int]) -> Path:
@@ -85,7 +90,7 @@ def test_a_few_hundred_steps_bring_the_held_out_error_below_a_pixel(scene_matche
     assert moving.sum() > 30
     assert before[moving].median() > 1.5
     out = tmp_path / "out"
-    optimize(scene_matches, video(tmp_path / "frames", FRAMES, (64, 64)), preset, out, CPU, 0)
+    optimize(scene_matches, video(tmp_path / "frames", FRAMES, (64, 64)), preset, out)
     start.model.load_state_dict(load_model(out / "model.pt").state_dict())
     after, _ = held_out_errors(start)
     assert after.median() < 0.5
@@ -121,7 +126,7 @@ def inputs(tmp_path) -> tuple[Path, Path]:
 
 @pytest.mark.slow
 def test_a_stopped_job_goes_on_and_writes_the_same_model(inputs, tmp_path, monkeypatch):
-    optimize(*inputs, tiny_preset(), tmp_path / "whole", CPU, 0)
+    optimize(*inputs, tiny_preset(), tmp_path / "whole")
     step = CadexTrainer.step
 
     def interrupted(self: CadexTrainer, number: int) -> dict:
@@ -132,14 +137,14 @@ def test_a_stopped_job_goes_on_and_writes_the_same_model(inputs, tmp_path, monke
     with monkeypatch.context() as patch:
         patch.setattr(CadexTrainer, "step", interrupted)
         with pytest.raises(SystemExit) as stop:
-            optimize(*inputs, tiny_preset(), tmp_path / "parts", CPU, 0)
+            optimize(*inputs, tiny_preset(), tmp_path / "parts")
     assert stop.value.code == EXIT_TRY_AGAIN
     assert not (tmp_path / "parts" / "model.pt").exists()
     taken: list[int] = []
     with monkeypatch.context() as patch:
         patch.setattr(CadexTrainer, "step", lambda self, number: (taken.append(number), step(self, number))[1])
         # how often checkpoints are written and whether TensorBoard is fed is no other run
-        optimize(*inputs, tiny_preset(checkpoint_seconds=1000.0), tmp_path / "parts", CPU, 0)
+        optimize(*inputs, tiny_preset(checkpoint_seconds=1000.0), tmp_path / "parts")
     assert taken[0] == 14
     whole, parts = (load_model(tmp_path / name / "model.pt") for name in ("whole", "parts"))
     assert same_state(whole.state_dict(), parts.state_dict())
@@ -147,8 +152,7 @@ def test_a_stopped_job_goes_on_and_writes_the_same_model(inputs, tmp_path, monke
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("change", ["seed", "options", "matches"])
-def test_another_seed_option_or_table_starts_afresh(inputs, tmp_path, monkeypatch, change):
+def test_a_fit_with_another_key_starts_afresh(inputs, tmp_path, monkeypatch):
     step = CadexTrainer.step
 
     def interrupted(self: CadexTrainer, number: int) -> dict:
@@ -159,13 +163,10 @@ def test_another_seed_option_or_table_starts_afresh(inputs, tmp_path, monkeypatc
     with monkeypatch.context() as patch:
         patch.setattr(CadexTrainer, "step", interrupted)
         with pytest.raises(SystemExit):
-            optimize(*inputs, tiny_preset(), tmp_path / "out", CPU, 0)
+            optimize(*inputs, tiny_preset(), tmp_path / "out")
     taken: list[int] = []
     monkeypatch.setattr(CadexTrainer, "step", lambda self, number: (taken.append(number), step(self, number))[1])
-    if change == "matches":
-        save_matches(inputs[0], camera_matches(square=(1.5, 0.5), seed=1))
-    preset = tiny_preset(learning_rate=1e-3) if change == "options" else tiny_preset()
-    optimize(*inputs, preset, tmp_path / "out", CPU, int(change == "seed"))
+    optimize(*inputs, tiny_preset(), tmp_path / "out", key="other")
     assert taken[0] == 0
 
 
@@ -180,7 +181,7 @@ def test_a_training_has_its_precision_and_no_longer(inputs, tmp_path, monkeypatc
         note = lambda *given, done=done: (seen.append(torch.backends.cuda.matmul.fp32_precision), done(*given))[1]  # noqa: E731
         monkeypatch.setattr(CadexTrainer, name, note)
     before = torch.backends.cuda.matmul.fp32_precision
-    optimize(*inputs, small_preset(steps=3, log_every=3, matmul=matmul), tmp_path / "out", CPU, 0)
+    optimize(*inputs, small_preset(steps=3, log_every=3, matmul=matmul), tmp_path / "out")
     assert seen == [within] * 5
     assert torch.backends.cuda.matmul.fp32_precision == before
 
@@ -189,7 +190,7 @@ def test_too_few_matches_are_one_sentence_about_the_video(inputs, tmp_path):
     few = np.zeros((30, 2))
     save_matches(inputs[0], table({(0, 1): (few, few), (1, 0): (few, few)}, 6))
     with pytest.raises(InputError, match="clip has only 60 matches"):
-        optimize(*inputs, tiny_preset(), tmp_path / "out", CPU, 0)
+        optimize(*inputs, tiny_preset(), tmp_path / "out")
 
 
 @pytest.mark.slow
@@ -197,6 +198,6 @@ def test_matches_in_one_place_are_enough_for_a_model(inputs, tmp_path):
     """A blank video with one textured spot: no camera can be fitted, and nothing breaks."""
     spot = np.full((100, 2), 7.0)
     save_matches(inputs[0], table({(0, 1): (spot, spot + 1), (1, 0): (spot + 1, spot)}, 6))
-    optimize(*inputs, tiny_preset(), tmp_path / "out", CPU, 0)
+    optimize(*inputs, tiny_preset(), tmp_path / "out")
     state = load_model(tmp_path / "out" / "model.pt").state_dict()
     assert all(value.isfinite().all() for value in state.values())

@@ -23,13 +23,13 @@ def test_windows_read_their_frames_of_the_users_files(tmp_path, monkeypatch):
     depth = np.float32(1 + np.arange(FRAMES))[:, None, None] * np.ones(SIZE, np.float32)
     starts, optimize = [], fit.optimize
 
-    def checking(data, frames, preset, folder, device, seed, prior, *more):
-        meta, tracks = load_meta(frames), load_long_tracks(data)
+    def checking(inputs, *more, **named):
+        meta, tracks = load_meta(inputs.frames), load_long_tracks(inputs.data)
         starts.append(meta.start)
-        assert np.array_equal(np.load(prior), depth[meta.start : meta.start + meta.frames])
+        assert np.array_equal(np.load(inputs.depth), depth[meta.start : meta.start + meta.frames])
         first = scale_index(tracks.xy[tracks.first == 0, 0], tracks.size, SIZE)  # small frames are enlarged
         np.testing.assert_allclose(first, xy[meta.start], atol=1e-3)  # float32
-        optimize(data, frames, preset, folder, device, seed, prior, *more)
+        optimize(inputs, *more, **named)
 
     monkeypatch.setattr(fit, "optimize", checking)
     own = {"depth": {"kind": "file", "folder": str(tmp_path / "{video}-depth.npy")}, "sparse": {"tracks": {}}}
