@@ -35,14 +35,14 @@ from everypoint.pipeline.clip.opening import frames_for
 from everypoint.pipeline.clip.runs import parent_of
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.parts import part_of
-from everypoint.pipeline.stages import depth, features, flow, long_tracks, matches, optimize, sparse
+from everypoint.pipeline.stages import optimize
 from everypoint.pipeline.stages.chain import Chain
 from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, gpu_by_preset
 from everypoint.pipeline.stages.framework.runner import Runner
 from everypoint.pipeline.stages.framework.video import UNOPENED, Video
 from everypoint.trackers.windows.ranges import windows_of
 
-VERSION = 1 + sum(stage.VERSION for stage in (depth, features, flow, long_tracks, matches, optimize, sparse))
+VERSION = 1  # its key also covers those of its inner steps
 
 logger = logging.getLogger(__name__)
 
@@ -178,8 +178,9 @@ def _meta_of(video: VideoMeta, window: range) -> VideoMeta:
 
 
 def inner_steps(step: Step, size: Size = UNOPENED) -> list[Step]:
-    """The steps that fit one window of this size. Shared ones come repeatedly."""
-    video = Video(step.video.config, step.video.parent, step.arguments.get("entry"), size=size)
+    """The steps that fit one window of this size, with the fit last. Shared ones come repeatedly."""
+    config = step.video.config.model_copy(update={"seed": step.arguments.get("seed", 0)})  # as in `run`
+    video = Video(config, step.video.parent, step.arguments.get("entry"), size=size)
     fit = Chain(video, {step.name: Run(step.name, step.options)}).fit(step.name)
     return [one for one in fit.with_inputs() if one.stage.role is Role.EXPENSIVE]
 

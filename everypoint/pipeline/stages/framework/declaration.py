@@ -188,7 +188,7 @@ class Stage:
         methods: the options that name the code which it runs, and which may be that of plug-ins.
         weights: the options that name the weights which it loads.
         loads_bundled_weights: whether it runs our trackers, whose weights ``EVERYPOINT_TRAINED`` can replace.
-        inner: the steps that it runs itself.
+        inner: the steps that it runs itself. The last one needs all others.
 
         gpu_speed: the cores that one GPU replaces in the cost's ``device_seconds``; not measured.
             None: it never uses a GPU.

@@ -75,7 +75,8 @@ class Keys:
         stage, methods = step.stage, self._methods[choices]
         parts = {
             "stage": stage.folder,
-            "version": stage.version,
+            "version": methods.version,
+            "inner": methods.inner,
             "options": methods.settings,
             "shot": step.arguments.get("shot") if stage.role is Role.DECODING else shot_of(inputs),
             "files": _files(step) if self._reads_clips else None,
@@ -203,10 +204,12 @@ def method_name(kind: str, step: Step) -> str:
 
 
 class _Methods(NamedTuple):
-    """The parts of a key that its options decide: all of them, those that count, its weights and its plug-ins."""
+    """The parts of a key that its options decide."""
 
-    options: dict[str, Any]
-    settings: dict[str, Any]
+    version: int  # of its stage and of those that it runs
+    inner: str  # the key of the steps that it runs, for any frames
+    options: dict[str, Any]  # all of them
+    settings: dict[str, Any]  # those that count
     weights: list[str]
     has_optional_weights: bool
     plugins: dict[str, str]
@@ -214,12 +217,13 @@ class _Methods(NamedTuple):
 
 def _methods_of(step: Step) -> _Methods:
     video, steps, weights = step.video, step.inner(), weights_of(step)
-    options, settings = dict[str, Any](), dict[str, Any]()
+    options, settings, inner = dict[str, Any](), dict[str, Any](), ""
     for one in dict.fromkeys([*steps, step]):
         values, counting = _options(_Choices(one))
         options |= values
-        settings |= {path: value for path, value in counting.items() if path != "seed" or one is step}
+        settings |= counting
     if step.stage.inner:
+        inner = Keys(frames=Key("any"), reads_clips=False).of(steps[-1]).digest
         settings["window_frames"] = options["window_frames"] = step.options.window_frames
     files = {path: weight_file(of) for path, of in settings.items() if path.endswith("weights") and isinstance(of, str)}
     settings |= {path: video.content(file) for path, file in files.items() if file}
@@ -229,7 +233,8 @@ def _methods_of(step: Step) -> _Methods:
     used = plugins_in(*(part for one in steps for part in (*one.stage.methods(one), *one.stage.weights(one))))
     plugins = {name: video.config.plugin_code.get(name) or digest() for name, digest in used.items()}
     settings = {path: value for path, value in settings.items() if path not in PATHS}
-    return _Methods(options, settings, digests, any(itertools.starmap(is_optional, weights)), plugins)
+    version = sum(stage.version for stage in {one.stage for one in (step, *steps)})
+    return _Methods(version, inner, options, settings, digests, any(itertools.starmap(is_optional, weights)), plugins)
 
 
 def weights_of(step: Step) -> list[tuple[str, Any]]:

@@ -6,11 +6,16 @@ from typing import Any
 import pytest
 
 from everypoint.base.artifacts.runs.key import Key
+from everypoint.config.cost import Size
 from everypoint.config.flow import POWERS, Dis, count_pairs
 from everypoint.config.presets import load_preset, preset_names
+from everypoint.config.variants import runs_of
 from everypoint.pipeline.plan.make import make_plan
 from everypoint.pipeline.plan.plan import Plan
+from everypoint.pipeline.stages.chain import Chain
+from everypoint.pipeline.stages.framework.declaration import all_stages
 from everypoint.pipeline.stages.framework.keys import Keys
+from everypoint.pipeline.stages.framework.video import Video
 
 
 @pytest.fixture(autouse=True)
@@ -87,6 +92,38 @@ def test_no_model_has_a_new_key():
     steps = [plan.step("a", "optimize", name) for name in plan.presets]
     keys = Keys(frames=Key("any"), reads_clips=False)
     assert {step.name: keys.of(step).digest[:8] for step in steps} == MODEL_KEYS
+
+
+def window_of(preset, changes=None):
+    """The step that fits the windows of a long video."""
+    plan = make_plan({"methods": [preset], "overrides": {preset: changes or {}}}, "c")
+    video = Video(plan.config, "a", plan.videos.entries["a"], size=Size(2000, 64, 64))
+    return Chain(video, runs_of(plan.config)).model(preset).sources()[0]
+
+
+@pytest.mark.parametrize(
+    ("preset", "changes", "stages"),
+    [
+        ("omnimotion-raft", {"sparse": {"cotracker": {}}}, "flow features source_tracks filter long_tracks optimize"),
+        ("cadex", {}, "flow features depth sparse matches optimize"),
+    ],
+)
+def test_a_window_has_a_new_key_with_the_version_of_each_stage_that_it_runs(preset, changes, stages, monkeypatch):
+    step, changing = window_of(preset, changes), set()
+    before = Keys(frames=Key("any")).of(step).digest
+    for stage in all_stages().values():
+        with monkeypatch.context() as patch:
+            patch.setattr(f"{stage.module}.VERSION", stage.version + 1)
+            changing |= {stage.name} if Keys(frames=Key("any")).of(step).digest != before else set()
+    assert changing == {"window", *stages.split()}
+
+
+def test_a_window_tells_the_options_of_two_steps_of_one_stage_apart():
+    """Both steps have the path features.short_side."""
+    mutual = {"sparse": {"mutual": {"features": {"kind": "vit", "short_side": 224}}}}
+    both = (mutual | {"features": {"short_side": side}} for side in (112, 448))
+    first, second = (Keys(frames=Key("any")).of(window_of("omnimotion", changes)) for changes in both)
+    assert first.digest != second.digest
 
 
 def test_an_option_at_its_default_changes_no_key():
