@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from everypoint.applications.report.collect import collect
-from everypoint.base.artifacts.runs.edits import foreign_files, move_aside
+from everypoint.base.artifacts.runs.edits import move_edits_aside
 from everypoint.base.artifacts.runs.key import KEY_FILE, files_in, load_key
 from everypoint.errors import EverypointError, ResourceError, ends_with_a_sentence
 from everypoint.pipeline.plan.plan import Plan
@@ -46,7 +46,7 @@ def save_all_edits(plan: Plan) -> None:
         for job in (job for step in video.steps.values() if step.stage.is_published for job in step.jobs()):
             folder = Path(plan.places.documented(job))
             names = set(job.stage.outputs or files_in(folder, ["*"])) - {CHECKED_WHEN_READ}
-            move_aside(foreign_files(folder, names, load_key(folder / KEY_FILE)), Path(video.results))
+            move_edits_aside(folder, names, load_key(folder / KEY_FILE), root=Path(video.results))
     save_edits(Path(plan.results), plan.report_files)
 
 

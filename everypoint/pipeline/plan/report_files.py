@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from everypoint.applications.report.experiment_tables import FILES
-from everypoint.base.artifacts.runs.edits import WRITTEN, foreign_files, move_aside, recorded_hashes
+from everypoint.base.artifacts.runs.edits import WRITTEN, move_edits_aside, recorded_hashes
 from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
 from everypoint.base.artifacts.runs.result import SCORES_FILE
 
@@ -16,7 +16,7 @@ NO_REPORT = "unfinished"  # the digest in the key file of a report that is missi
 def save_edits(results: Path, names: Iterable[str]) -> None:
     """Move aside those of these files and of an experiment's tables that are edited."""
     key = load_key(results / FOLDER / KEY_FILE)
-    move_aside(foreign_files(results, [*names, *FILES], key), results / FOLDER)
+    move_edits_aside(results, [*names, *FILES], key, root=results / FOLDER)
 
 
 @contextlib.contextmanager

@@ -8,7 +8,7 @@ import os
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from everypoint.base.artifacts.runs.edits import foreign_files, move_aside
+from everypoint.base.artifacts.runs.edits import move_edits_aside
 from everypoint.base.artifacts.runs.key import KEY_FILE, load_key
 from everypoint.errors import ends_with_a_sentence
 from everypoint.pipeline.plan.plan import Plan, PlannedVideo
@@ -43,7 +43,7 @@ def save_edited_intermediates(plan: Plan, steps: Iterable[Step]) -> None:
     """Move aside the edited files of the intermediate results that these steps are about to replace."""
     for step in (step for step in steps if not step.stage.is_published):
         if key := load_key((folder := Path(plan.places.folder(step))) / KEY_FILE):
-            move_aside(foreign_files(folder, key.files, key), Path(step.video.results))
+            move_edits_aside(folder, key.files, key, root=Path(step.video.results))
 
 
 def _is_keyed(folder: Path) -> bool:
@@ -60,7 +60,7 @@ def _withdraw_of_video(plan: Plan, video: PlannedVideo) -> bool:
         if (key := load_key(folder / KEY_FILE)) is None:  # publishing compares such files with the new ones
             continue
         if key.stands_for(plan.places.key(job)._replace(owner=owner_of(job))):
-            move_aside(foreign_files(folder, key.files, key), Path(video.results))
+            move_edits_aside(folder, key.files, key, root=Path(video.results))
         else:
             outdated[folder] = job
     wanted = {plan.places.documented(job) for job in jobs}

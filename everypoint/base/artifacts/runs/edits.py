@@ -31,14 +31,14 @@ def recorded_hashes(*keys: Key | None) -> dict[str, str]:
     return written
 
 
-def foreign_files(folder: Path, names: Iterable[str], *keys: Key | None) -> list[Path]:
-    """Those of these files that exist, with a content that none of the key files records.
+def move_edits_aside(folder: Path, names: Iterable[str], *keys: Key | None, root: Path) -> None:
+    """Call :func:`move_aside` for those of these files whose content none of the key files records.
 
     A file that a key lists without a hash counts as written by a run.
     """
     unverified = {name for key in filter(None, keys) for name, digest in key.files.items() if not digest}
     paths, written = (folder / name for name in sorted(set(names) - unverified)), recorded_hashes(*keys)
-    return [path for path in paths if path.is_file() and _hash_of(path) not in written]
+    move_aside([path for path in paths if path.is_file() and _hash_of(path) not in written], root)
 
 
 def _hash_of(path: Path) -> str:

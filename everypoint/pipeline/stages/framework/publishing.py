@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from everypoint.base.artifacts import atomic, locks
-from everypoint.base.artifacts.runs.edits import WRITTEN, foreign_files, move_aside, recorded_hashes
+from everypoint.base.artifacts.runs.edits import WRITTEN, move_aside, move_edits_aside, recorded_hashes
 from everypoint.base.artifacts.runs.key import EARLIER, KEY_FILE, UNFINISHED, Key, files_in, load_key
 from everypoint.base.artifacts.runs.result import KEYED, documented_path, with_other_keys
 from everypoint.base.artifacts.runs.store import Store, is_intact
@@ -49,7 +49,7 @@ def _replace(stage: Stage, key: Key, folder: Path, target: Path, store: Store) -
     if former == key and not names:
         return
     if former == key:
-        move_aside(foreign_files(target, names, key), _video_folder(stage, target))
+        move_edits_aside(target, names, key, root=_video_folder(stage, target))
     else:
         _clear(stage, target, store, key)
     for name in names:
@@ -83,7 +83,7 @@ def _clear(stage: Stage, target: Path, store: Store, new: Key | None = None) -> 
     except ResourceError:  # the store is read-only or full, so only a keyed folder can have another link
         only_here = [target / name for name in stored if (target / name).stat().st_nlink == 1]
         move_aside(only_here, _video_folder(stage, target))
-    move_aside(foreign_files(target, names - {CHECKED_WHEN_READ}, former, new), _video_folder(stage, target))
+    move_edits_aside(target, names - {CHECKED_WHEN_READ}, former, new, root=_video_folder(stage, target))
     # Mark the folder as unfinished but keep the hashes, so that a run after a crash recognises our files.
     unfinished = Key((new or former or Key(UNFINISHED)).digest, options={WRITTEN: recorded_hashes(former, new)})
     unfinished.save(target / KEY_FILE)
@@ -127,7 +127,7 @@ def _retire(stage: Stage, keyed: Path, results: Iterable[Path], store: Store) ->
             logger.info("the former result stays in %s: %s", path, error)
             continue
         if not stage.is_published:  # else it shares its files with a documented folder, which was checked
-            move_aside(foreign_files(path, key.files, key), _video_folder(stage, path))
+            move_edits_aside(path, key.files, key, root=_video_folder(stage, path))
         (path / KEY_FILE).unlink(missing_ok=True)  # first, so that no run takes the rest for a result
         shutil.rmtree(path, ignore_errors=True)
     if finished:
