@@ -36,7 +36,8 @@ def test_deleted_output_is_not_counted_and_its_model_is_restored(work):
     before = sha256(work.results / MODEL)
     work.finished("--delete-all-output")
     assert not (work.results / MODEL).exists()
-    assert "0 of 1 video done" in work.finished("--until", "frames").output
+    summary = r"The 1 selected job finished in .*\. Another run can track clip\."
+    assert re.search(summary, work.finished("--until", "frames").output)
     run = work.finished()
     assert "optimize" not in run.rules
     assert "1 of 1 video done" in run.output
@@ -62,3 +63,21 @@ def test_a_refusal_comes_before_any_work(tmp_path, flag, shard_size):
     assert run.code == 1
     assert re.match(rf"everypoint: ({flag.split()[0]}|the stage frames) cannot be .*: ", run.output.splitlines()[-1])
     assert not folder.results.exists()
+
+
+def test_until_runs_all_jobs_that_it_lists(tmp_path):
+    base = {"preset": "motion-model", "features": None, "long_tracks": {"per_frame": 30}, "optimize": {"steps": 3}}
+    variants = {"base": base, "longer": {"start_from": "base", "optimize": {"steps": 6}}}
+    work = Workflow(tmp_path, methods=list(variants), variants=variants)
+    add_scene(work.videos, "clip", frames=4, truth=False)
+    listed, run = (work.finished(*flags, "--until", "frames", "optimize") for flags in (["-n"], []))
+    assert listed.rules == run.rules == ["frames", "long_tracks", "optimize", "optimize"]
+    assert "4 of 4 steps (100%) done" in run.output
+    assert all((work.results / f"clip/optimize/{name}/model.pt").is_file() for name in variants)
+
+
+def test_optimize_stands_for_the_jobs_of_temporal_windows_too(tmp_path):
+    work = Workflow(tmp_path, methods=["motion-model"], overrides={"all": {"features": None, "windows": {"frames": 8}}})
+    add_scene(work.videos, "clip", frames=13, truth=False)
+    assert set(work.finished("-n", "--until", "optimize").rules) - {"frames", "scan"} == {"window", "join"}
+    assert not {"window", "join", "tracks"} & set(work.finished("-n", "--omit-from", "optimize").rules)

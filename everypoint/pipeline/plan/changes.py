@@ -37,7 +37,7 @@ def difference(found: Key | None, wanted: Key) -> str:
     if found.digest == wanted.digest:
         return NAMES
     then, now, causes = found.parts, wanted.parts, []
-    if options := _differing(then.get("options"), now.get("options")):
+    if options := _changed_options(found, wanted):
         causes.append(f"{OPTIONS} ({shown(some([_values(path, found, wanted) for path in options], OPTIONS_SHOWN))})")
     if plugins := _differing(then.get("plugins"), now.get("plugins")):
         causes += [] if options else [f"the code of the plug-in {shown(some(plugins, OPTIONS_SHOWN))} has changed"]
@@ -50,6 +50,13 @@ def difference(found: Key | None, wanted: Key) -> str:
     }
     causes += [phrase for part, phrase in phrases.items() if phrase and then.get(part) != now.get(part)]
     return " and ".join(causes) or INPUTS
+
+
+def _changed_options(found: Key, wanted: Key) -> list[str]:
+    """The paths of the options that the user has changed, and not those that only begin or cease to count."""
+    then, now = (key.parts.get("options", {}) for key in (found, wanted))
+    changed = {*_differing(found.options, wanted.options), *(then.keys() & now.keys())}
+    return [path for path in _differing(then, now) if path in changed]
 
 
 def _differing(then: Any, now: Any) -> list[str]:

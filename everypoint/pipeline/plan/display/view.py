@@ -203,6 +203,9 @@ def summary(status: Status, seconds: float, warnings: Iterable[str] = ()) -> lis
     if not status.jobs:
         return [f"Nothing to do: {count(len(status.videos), 'video')} up to date.", *places(status), *noticed]
     lines = ["", f"{_done(status)} done in {duration(seconds)}."]
+    if status.untracked and not status.in_state("waiting", "running", "failed"):  # as after --until
+        rest = f"Another run can track {_some(sorted(status.untracked))}."
+        lines = ["", f"The {count(len(status.jobs), 'selected job')} finished in {duration(seconds)}. {rest}"]
     lines += [*places(status), *noticed]
     for job in status.in_state("failed"):
         lines.append(f"{_name(job)} failed: {job.sentence or 'it left no message'} (log: {job.log})")

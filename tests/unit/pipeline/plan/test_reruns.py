@@ -1,5 +1,6 @@
 """Which stages run again when one key changes. Those whose results get another key."""
 
+import json
 from collections.abc import Mapping
 from typing import Any
 
@@ -10,6 +11,7 @@ from everypoint.config.cost import Size
 from everypoint.config.flow import POWERS, Dis, count_pairs
 from everypoint.config.presets import load_preset, preset_names
 from everypoint.config.variants import runs_of
+from everypoint.pipeline.plan.changes import INPUTS, difference
 from everypoint.pipeline.plan.make import make_plan
 from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.stages.chain import Chain
@@ -124,6 +126,17 @@ def test_a_window_tells_the_options_of_two_steps_of_one_stage_apart():
     both = (mutual | {"features": {"short_side": side}} for side in (112, 448))
     first, second = (Keys(frames=Key("any")).of(window_of("omnimotion", changes)) for changes in both)
     assert first.digest != second.digest
+
+
+def test_the_reason_names_only_the_option_that_was_changed():
+    """With a threshold, the options of the features begin to count for the long tracks."""
+    changes = ({"flow": None, "sparse": {"tracks": {}, "appearance_threshold": of}} for of in (None, 0.5))
+    plans = [make_plan({"methods": ["omnimotion-raft"], "overrides": {"omnimotion-raft": of}}, "c") for of in changes]
+    for stage in ("filter", "long_tracks", "tracks"):
+        keys = [plan.places.key(plan.step("a", stage)) for plan in plans]
+        stored = Key(**json.loads(json.dumps(keys[0]._asdict())))
+        wanted = INPUTS if stage == "long_tracks" else "options have changed (sparse.appearance_threshold: null -> 0.5)"
+        assert difference(stored, keys[1]) == wanted, stage
 
 
 def test_an_option_at_its_default_changes_no_key():
