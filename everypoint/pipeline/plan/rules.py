@@ -29,7 +29,7 @@ from everypoint.pipeline.plan.plan import Plan, expanded
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.rule_names import our_name, with_signature
 from everypoint.pipeline.stages import report
-from everypoint.pipeline.stages.framework.command import RESTORING, flags_of, words_of
+from everypoint.pipeline.stages.framework.command import RESTORING, checksum_of, flags_of, words_of
 from everypoint.pipeline.stages.framework.declaration import Input, Role, Step, all_stages
 from everypoint.pipeline.stages.framework.keyed import CHECKED_WHEN_READ
 from everypoint.pipeline.stages.framework.keys import weight_file, weights_of
@@ -154,9 +154,11 @@ class Rules:
             return []
         step, key = self.step(wildcards), wildcards.key
         why = RESTORING if self.restores(step) else self.cause(step) or changes.MISSING
+        words, inputs = words_of(step), self._inputs(step)
         own = {"key": key, "store": self.plan.store.root, "force": self.is_forced(step), "why": why}
+        own["checksum"] = checksum_of(words, {name: inputs.get(name, []) for name in step.stage.input_names})
         own |= {"plugin_code": self._places.keys.of(step).parts.get("plugins"), "source_state": self.source_state(step)}
-        return [*words_of(step), *flags_of(own), *job_flags(self.plan, self._workflow, threads, resources)]
+        return [*words, *flags_of(own), *job_flags(self.plan, self._workflow, threads, resources)]
 
     def source_state(self, step: Step) -> list[Any] | None:
         """The content of the source that a job's key covers, and how it may have grown since."""

@@ -1,6 +1,7 @@
 """The command line of a step: ``everypoint stage NAME`` with one flag per argument of the stage's function.
 
 Results of other stages and the user's files are paths. Options and the source are JSON.
+A checksum tells whether the user has edited them. The job is then a trial, whose result belongs to no run.
 """
 
 import argparse
@@ -8,10 +9,12 @@ import contextlib
 import functools
 import json
 import logging
-from collections.abc import Mapping, Sequence
+import sys
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, get_origin
 
+from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.base.artifacts.read_errors import retried
 from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
 from everypoint.base.artifacts.runs.result import documented_path, with_other_keys
@@ -24,6 +27,7 @@ from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.source_files import names_excluded_from_hash, source_files
 from everypoint.errors import InputError, ResourceError, shown, some
 from everypoint.pipeline.jobs.job import Job, add_job_flags, job_of
+from everypoint.pipeline.stages.framework import trial
 from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step
 from everypoint.pipeline.stages.framework.expected_files import ExpectedFiles
 from everypoint.pipeline.stages.framework.keyed import KeyedResult
@@ -48,6 +52,12 @@ def words_of(step: Step) -> list[str]:
 def flags_of(values: Mapping[str, Any]) -> list[str]:
     """One word ``--name=value`` for each value that is not empty."""
     return [f"{_flag(name)}={_text(value)}" for name, value in values.items() if value]
+
+
+def checksum_of(words: Iterable[str], inputs: Mapping[str, Iterable[str | Path]]) -> str:
+    """A digest of the :func:`words_of` a step and of its inputs, whose last two names have their keys."""
+    names = [(name, Path(path).parts[-2:]) for name in sorted(inputs) for path in inputs[name]]
+    return fingerprint_of([ascii(sorted(words)), ascii(names)])[:8]
 
 
 def _flag(name: str) -> str:
@@ -107,6 +117,7 @@ def parser_of(stage: Stage) -> argparse.ArgumentParser:
     parser.add_argument("--name", default="", help="of the preset or method")
     parser.add_argument("--part", default="", help="of the work, such as 2of4")
     parser.add_argument("--key", required=True, help="that the options and files must give")
+    parser.add_argument("--checksum", help="of the planned flags; with other flags, the job is a trial")
     parser.add_argument("--store", type=Path, required=True, help="which is asked first, and gets the result")
     parser.add_argument("--force", nargs="?", const=True, help="compute the result even if the store has it")
     parser.add_argument("--plugin-code", type=json.loads, default={}, help="the versions of plug-ins")
@@ -118,19 +129,29 @@ def parser_of(stage: Stage) -> argparse.ArgumentParser:
 
 def arguments_in(stage: Stage, flags: argparse.Namespace) -> dict[str, Any]:
     """The reverse of :func:`words_of`."""
+    return {name: _value(text, stage.types[name]) for name, text in _texts_in(stage, flags).items()}
+
+
+def _texts_in(stage: Stage, flags: argparse.Namespace) -> dict[str, str]:
     names = (name for name in stage.types if name not in (*OF_THE_JOB, *IN_PROCESS, *stage.input_names))
-    return {name: _value(text, stage.types[name]) for name in names if (text := getattr(flags, name)) is not None}
+    return {name: text for name in names if (text := getattr(flags, name)) is not None}
 
 
 class Command:
-    """One call of ``everypoint stage``. It derives its key from its own arguments, and refuses to write any other."""
+    """One call of ``everypoint stage``. It derives its key from its own arguments, and writes no other."""
 
     def __init__(self, stage: Stage, words: Sequence[str]) -> None:
         self._stage, self._flags = stage, parser_of(stage).parse_args(words)
         flags = self._flags
         self._inputs: dict[str, list[Path]] = {of: paths for of in stage.input_names if (paths := getattr(flags, of))}
-        self._folder = flags.output.parent if stage.outputs else flags.output
+        self._folder = stage.folder_of(flags.output)
         inputs = [path for paths in self._inputs.values() for path in paths]
+        own_words = flags_of(_texts_in(stage, flags) | {"video": flags.video, "name": flags.name, "part": flags.part})
+        self._is_trial = flags.checksum != checksum_of(own_words, self._inputs)
+        if self._is_trial:
+            flags.plugin_code, flags.source_state = {}, None  # it reads the files as they are now
+            if flags.log and trial.is_in_results(flags.log, flags.video, "logs"):
+                flags.log = None
         own: dict[str, Any] = {"fingerprint": flags.key, "has_key": self._is_finished}
         self._stamps: dict[Path, list[int]] = {}  # of the user's files, when they last gave the wanted key
         self.job: Job = job_of(flags, stage.name, inputs=inputs, outputs=[flags.output], **own)
@@ -138,18 +159,49 @@ class Command:
     def run(self) -> None:
         """Restore or compute the result. Options are parsed only now, since a plug-in may start CUDA."""
         flags, step = self._flags, self._step
+        if self._is_trial:
+            self._try()
+            return
+        if not self._is_for_a_run:
+            trial.check_output(step, flags.output)
         if flags.why:
             logger.info("this job runs because %s", flags.why)
         store = Store(flags.store)
         result = KeyedResult.of(step, Key(flags.key), self._folder, store, is_forced=bool(flags.force))
-        result.make(retried(self._compute), self._derive, self._verify)
+        result.make(retried(lambda: self._compute(flags.output, result.key)), self._derive, self._verify)
         if not step.stage.is_published:  # else the former result is in use until this one is published
             with contextlib.suppress(ResourceError):  # the job must not fail, since Snakemake would delete its result
                 retire_others(step.stage, self._folder, store)
 
+    def _try(self) -> None:
+        """Compute what the edited flags ask for, under the key that they give."""
+        stage, flags, step = self._stage, self._flags, self._step
+        if flags.why == RESTORING:
+            why = "it only copies a stored result, and so may lack inputs"
+            cure = f"print the whole command with `snakemake -n -p --forcerun {stage.name}`"
+            raise InputError("this command cannot be tried with other flags", why, cure)
+        inputs = {name: list(map(trial.input_key, paths)) for name, paths in self._inputs.items()}
+        step.video.shot = shot_of(inputs)
+        key = Keys().derive(step, inputs)
+        output = trial.default_output(step, key) if self._is_for_a_run else flags.output
+        trial.check_output(step, output)
+        sys.stderr.write(f"This command was edited, so it is a trial that writes {shown(output)} and changes no run.\n")
+        if key.digest == flags.key:
+            why = "Options of earlier stages take effect only in their own jobs"
+            sys.stderr.write(f"The edit does not affect the result of {stage.name}. {why}.\n")
+        result = KeyedResult.of(step, key, stage.folder_of(output), None)
+        result.make(lambda: self._compute(output, result.key), lambda: key)
+        sys.stderr.write(f"The result of this trial is {shown(output)}\n")
+
+    @property
+    def _is_for_a_run(self) -> bool:
+        """Whether ``--output`` has the planned key, or is a documented path."""
+        flags = self._flags
+        return flags.key in str(flags.output) or trial.is_in_results(flags.output, flags.video, self._stage.folder)
+
     def _is_finished(self) -> bool:
         found = load_key(self._folder / KEY_FILE)
-        return found is not None and bool(found.files) and found.digest.startswith(self._flags.key)
+        return bool(found and found.files and found.digest.startswith(self._flags.key)) and not self._is_trial
 
     @functools.cached_property
     def _step(self) -> Step:
@@ -205,12 +257,12 @@ class Command:
         frames = self._inputs.get("frames")
         return not frames or self._stage.reads_source(self._step, frames[0].parent)
 
-    def _compute(self) -> None:
+    def _compute(self, output: Path, key: Key) -> None:
         stage, flags, values = self._stage, self._flags, dict(self._step.arguments)
         values |= {name: stage.as_argument(name, paths) for name, paths in self._inputs.items()}
-        values |= {"output": flags.output, "part": flags.part, "device": self.job.device, "threads": flags.threads}
-        values |= {"digest": Key(flags.key).of_part(flags.part).digest, "video": flags.video, "preset": flags.name}
-        if "earlier" in stage.types and not flags.force:
+        values |= {"output": output, "part": flags.part, "device": self.job.device, "threads": flags.threads}
+        values |= {"digest": key.digest, "video": flags.video, "preset": flags.name}
+        if "earlier" in stage.types and not (flags.force or self._is_trial):
             values["earlier"] = self._earlier()
         stage.call(values)
 

@@ -285,6 +285,10 @@ class Stage:
         paths = (name for name, hint in self.types.items() if Path in (hint, *type_arguments(hint)))
         return [name for name in paths if name not in CIRCUMSTANCES and name not in self.file_names]
 
+    def folder_of(self, output: Path) -> Path:
+        """The folder of the result whose first output has this path."""
+        return output.parent if self.outputs else output
+
     def log_name(self, name: str, part: str = "") -> str:
         """The name of the log of a job, without its suffix. Parts that are joined have a rule of their own."""
         rule = f"{self.name}_part" if part and self.outputs else self.name

@@ -1,0 +1,45 @@
+"""Where a job writes if the user has edited its printed command. Such a trial touches no run's results and no store."""
+
+import itertools
+import os
+from pathlib import Path
+
+from everypoint.base.artifacts.runs.key import KEY_FILE, Key, files_in, load_key
+from everypoint.data.video.sources.content import content_of
+from everypoint.errors import InputError, shown
+from everypoint.pipeline.stages.framework.declaration import Step
+from everypoint.pipeline.stages.framework.keyed import owner_of
+
+TRIALS = "trials"  # in the working directory
+
+
+def is_in_results(path: Path, video: str, folder: str) -> bool:
+    """Whether a path lies in ``VIDEO/FOLDER``, as the results and the logs of a run do."""
+    return (video, folder) in itertools.pairwise(Path(os.path.abspath(path)).parts)
+
+
+def default_output(step: Step, key: Key) -> Path:
+    """The output of a trial whose ``--output`` is still that of a run."""
+    return Path(TRIALS, step.video.name, f"{step.stage.name}-{key.digest}", step.part, step.stage.result)
+
+
+def check_output(step: Step, output: Path) -> None:
+    """Raise :class:`InputError` unless a job may write outside of a run, where it takes over the whole folder."""
+    stage, folder = step.stage, step.stage.folder_of(output)
+    key = load_key(folder / KEY_FILE)
+    is_unfinished = key is not None and not key.files
+    own = key.files if key and (key.owner, key.parts.get("stage")) == (owner_of(step), stage.folder) else {}
+    has_other_files = not is_unfinished and set(files_in(folder, ["*"])).difference(own)
+    if has_other_files or (stage.outputs and output.name != stage.result):
+        why = f"{stage.name} chooses the names of its files, and needs a folder without any others"
+        example = Path(TRIALS, "mine", stage.result)
+        raise InputError(f"{shown(output)} cannot be the output", why, f"pass a path such as --output {example}")
+
+
+def input_key(path: Path) -> Key:
+    """The key of a trial's input. A file that no job has written counts by its content."""
+    if not path.exists():
+        raise InputError(f"the input {shown(path)} does not exist", cure="run the jobs before this one")
+    key = load_key((path if path.is_dir() else path.parent) / KEY_FILE)
+    is_result = key and key.files and (path.is_dir() or path.name in key.files)
+    return key if key and is_result else Key.of({"files": content_of([path], None)}, {})
