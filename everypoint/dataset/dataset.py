@@ -1,5 +1,7 @@
 """The data set that users hold: the clips of a run, read one at a time."""
 
+from __future__ import annotations
+
 import collections
 import functools
 import json

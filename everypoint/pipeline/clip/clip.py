@@ -1,5 +1,7 @@
 """A video held open with one preset. Every entry point tracks, segments and propagates through this class."""
 
+from __future__ import annotations
+
 import functools
 import logging
 import os
