@@ -175,3 +175,24 @@ def test_clean_deletes_the_intermediate_results_of_former_options(workspace):
     work.finished("--until", "flow")  # no result uses these flows yet
     clean(work.results)
     assert "flow" not in work.finished().rules
+
+
+def test_results_without_their_keyed_folders_need_no_new_fit(work):
+    before = sha256(work.results / MODEL)
+    for folder in [*work.results.glob("clip/*/.*/"), *work.results.glob("clip/*/*/.*/"), work.results / ".store"]:
+        shutil.rmtree(folder)
+    assert work.finished("-n").jobs == []
+    run = work.finished("--config", "queries={grid: 3}")
+    assert "tracks" in run.rules
+    assert not expensive(run)
+    assert sha256(work.results / MODEL) == before
+
+
+def test_deleted_frames_are_not_decoded_for_a_job_that_reads_only_their_description(tmp_path):
+    work = Workflow(tmp_path)
+    add_scene(work.videos, "clip", frames=4)
+    work.finished()
+    clean(work.results, frames=True)
+    assert not list(work.results.rglob("frames.npy"))
+    assert work.finished("--forcerun", "evaluate").rules == ["evaluate", "report"]
+    assert "frames" in work.finished("--forcerun", "tracks").rules
