@@ -3,20 +3,18 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any, cast
+from typing import cast
 
 from everypoint.base.artifacts.long_tracks import Labels
 from everypoint.base.artifacts.runs.fit_log import SNAPSHOTS
 from everypoint.base.artifacts.video import VideoMeta, load_meta
-from everypoint.config.depth import ZoeDepth
-from everypoint.config.models import Cadex
 from everypoint.config.trackers import ModelPreset
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 from everypoint.pipeline.clip.objects import objects_in
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, UserFile
+from everypoint.pipeline.stages.framework.declaration import Role, Stage, UserFile
 
 VERSION = 3
 
@@ -50,16 +48,25 @@ def run(
     Plug-ins read the ``features`` and the ``arrays`` that they have declared. ``video`` is the video's name.
     """
     from everypoint.data.video.sidecars import read_annotations
-    from everypoint.motion.fit import PluginInputs, optimize
+    from everypoint.motion.fit import FitInputs, optimize
+    from everypoint.motion.training.setup import Setup
 
     place = prepare(device, threads=1)  # torch adds up gradients in an order that depends on the number of threads
     described = load_meta(frames.parent)
     labels = labels or labels_in(objects, described)
-    known = labels(range(described.frames)) if labels and options.long_tracks else None
-    truth = read_annotations(entry, described) if entry and options.optimize.score_every else None
-    name, data = entry.name if entry else video, cast(Path, long_tracks or matches)
-    more = PluginInputs(name, features, _checked_arrays(arrays or {}, options, name))
-    optimize(data, frames.parent, options, output.parent, place, seed, depth, preset, known, start, truth, digest, more)
+    name = entry.name if entry else video
+    inputs = FitInputs(
+        cast(Path, long_tracks or matches),
+        frames.parent,
+        depth=depth,
+        labels=labels(range(described.frames)) if labels and options.long_tracks else None,
+        start=start,
+        annotations=read_annotations(entry, described) if entry and options.optimize.score_every else None,
+        features=features,
+        arrays=_checked_arrays(arrays or {}, options, name),
+        video=name,
+    )
+    optimize(inputs, Setup(options, place, seed), output.parent, name=preset, key=digest)
 
 
 def _checked_arrays(arrays: dict[str, Path | None], preset: ModelPreset, video: str) -> dict[str, Path]:
@@ -78,21 +85,6 @@ def labels_in(listing: Path | None, video: VideoMeta) -> Labels | None:
     return None if found is None else found.coarse
 
 
-def corrections(step: Step) -> int:
-    """1 if CaDeX++ learns from matches with ZoeDepth's prior, which was corrected to its authors' scale; else 0."""
-    preset, model = step.options, step.options.model
-    is_published = isinstance(model, Cadex) and not (preset.long_tracks or model.median_depth or model.prior_scale)
-    return int(is_published and isinstance(preset.depth, ZoeDepth))
-
-
-def _former(step: Step, parts: dict[str, Any]) -> dict[str, Any] | None:
-    """The annotations that score snapshots were among the files."""
-    entry = step.arguments.get("entry")
-    if not (entry and entry.annotations):
-        return None
-    return parts | {"files": [*parts["files"], step.video.content(entry.annotations)]}
-
-
 STAGE = Stage(
     __name__,
     per="preset",
@@ -104,8 +96,6 @@ STAGE = Stage(
     unkeyed=("annotations",),  # snapshots never change the fit
     reads_source=lambda step, _: bool(step.options.optimize.score_every) and step.entry.kind == "tapvid",
     methods=lambda step: [step.options.model, step.options.optimize],
-    corrections=corrections,
-    former=_former,
     loads_bundled_weights=True,
     gpu_speed=60.0,
     fits=True,

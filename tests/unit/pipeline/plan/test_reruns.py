@@ -1,16 +1,23 @@
 """Which stages run again when one key changes. Those whose results get another key."""
 
+import json
 from collections.abc import Mapping
 from typing import Any
 
 import pytest
 
 from everypoint.base.artifacts.runs.key import Key
+from everypoint.config.cost import Size
 from everypoint.config.flow import POWERS, Dis, count_pairs
 from everypoint.config.presets import load_preset, preset_names
+from everypoint.config.variants import runs_of
+from everypoint.pipeline.plan.changes import INPUTS, difference
 from everypoint.pipeline.plan.make import make_plan
 from everypoint.pipeline.plan.plan import Plan
+from everypoint.pipeline.stages.chain import Chain
+from everypoint.pipeline.stages.framework.declaration import all_stages
 from everypoint.pipeline.stages.framework.keys import Keys
+from everypoint.pipeline.stages.framework.video import Video
 
 
 @pytest.fixture(autouse=True)
@@ -70,15 +77,15 @@ def test_a_key_runs_the_stages_that_depend_on_it(preset, changes, stages):
 
 # If one changes, users' models are fitted again. Change it only with a correction of these models.
 MODEL_KEYS = {
-    "cadex": "322c38cb",
-    "cadex-fast": "4d807a16",
-    "cadex-nomatch": "e4056ff7",
-    "motion-model": "ef8e5785",
-    "omnimotion": "49255f96",
-    "omnimotion-depth": "ddb935fc",
-    "omnimotion-fast": "114acb2d",
-    "omnimotion-lite": "affc6e36",
-    "omnimotion-raft": "59ce1045",
+    "cadex": "23e40af2",
+    "cadex-fast": "af9653e6",
+    "cadex-nomatch": "1a8c0f7f",
+    "motion-model": "ab60ea6f",
+    "omnimotion": "bb24bc53",
+    "omnimotion-depth": "6ea6c1e3",
+    "omnimotion-fast": "f6dc72cc",
+    "omnimotion-lite": "2cc1dbd3",
+    "omnimotion-raft": "cd856a76",
 }
 
 
@@ -87,6 +94,49 @@ def test_no_model_has_a_new_key():
     steps = [plan.step("a", "optimize", name) for name in plan.presets]
     keys = Keys(frames=Key("any"), reads_clips=False)
     assert {step.name: keys.of(step).digest[:8] for step in steps} == MODEL_KEYS
+
+
+def window_of(preset, changes=None):
+    """The step that fits the windows of a long video."""
+    plan = make_plan({"methods": [preset], "overrides": {preset: changes or {}}}, "c")
+    video = Video(plan.config, "a", plan.videos.entries["a"], size=Size(2000, 64, 64))
+    return Chain(video, runs_of(plan.config)).model(preset).sources()[0]
+
+
+@pytest.mark.parametrize(
+    ("preset", "changes", "stages"),
+    [
+        ("omnimotion-raft", {"sparse": {"cotracker": {}}}, "flow features source_tracks filter long_tracks optimize"),
+        ("cadex", {}, "flow features depth sparse matches optimize"),
+    ],
+)
+def test_a_window_has_a_new_key_with_the_version_of_each_stage_that_it_runs(preset, changes, stages, monkeypatch):
+    step, changing = window_of(preset, changes), set()
+    before = Keys(frames=Key("any")).of(step).digest
+    for stage in all_stages().values():
+        with monkeypatch.context() as patch:
+            patch.setattr(f"{stage.module}.VERSION", stage.version + 1)
+            changing |= {stage.name} if Keys(frames=Key("any")).of(step).digest != before else set()
+    assert changing == {"window", *stages.split()}
+
+
+def test_a_window_tells_the_options_of_two_steps_of_one_stage_apart():
+    """Both steps have the path features.short_side."""
+    mutual = {"sparse": {"mutual": {"features": {"kind": "vit", "short_side": 224}}}}
+    both = (mutual | {"features": {"short_side": side}} for side in (112, 448))
+    first, second = (Keys(frames=Key("any")).of(window_of("omnimotion", changes)) for changes in both)
+    assert first.digest != second.digest
+
+
+def test_the_reason_names_only_the_option_that_was_changed():
+    """With a threshold, the options of the features begin to count for the long tracks."""
+    changes = ({"flow": None, "sparse": {"tracks": {}, "appearance_threshold": of}} for of in (None, 0.5))
+    plans = [make_plan({"methods": ["omnimotion-raft"], "overrides": {"omnimotion-raft": of}}, "c") for of in changes]
+    for stage in ("filter", "long_tracks", "tracks"):
+        keys = [plan.places.key(plan.step("a", stage)) for plan in plans]
+        stored = Key(**json.loads(json.dumps(keys[0]._asdict())))
+        wanted = INPUTS if stage == "long_tracks" else "options have changed (sparse.appearance_threshold: null -> 0.5)"
+        assert difference(stored, keys[1]) == wanted, stage
 
 
 def test_an_option_at_its_default_changes_no_key():
