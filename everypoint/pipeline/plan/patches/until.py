@@ -7,8 +7,6 @@ that starts from another fit, and the matches of ``--until flow matches``.
 import functools
 from typing import Any
 
-from snakemake.dag import DAG
-
 from everypoint.pipeline.plan.rule_names import our_name, rule_of
 from everypoint.pipeline.stages.framework.declaration import all_stages
 
@@ -16,6 +14,8 @@ from everypoint.pipeline.stages.framework.declaration import all_stages
 @functools.cache
 def select_whole_stages() -> None:
     """Patch Snakemake, once per process."""
+    from snakemake.dag import DAG  # which cannot be the first import of Snakemake
+
     dag: Any = DAG
     is_named, is_omitted, cleanup = dag.in_until, dag.in_omitfrom, dag.cleanup
 
