@@ -19,7 +19,7 @@ import pickle
 import pickletools
 import re
 from collections.abc import Callable, Mapping
-from typing import Any, BinaryIO, ClassVar, NoReturn
+from typing import IO, Any, BinaryIO, ClassVar, NoReturn
 
 import numpy as np
 from numpy._core.multiarray import _reconstruct
@@ -211,7 +211,7 @@ class _NamesUnpickler(_ArraysUnpickler):
 
     dispatch: ClassVar = dict(_ArraysUnpickler.dispatch)
 
-    def __init__(self, file: BinaryIO, names: Mapping[tuple[str, str], Any], resolve: Callable[[Any], Any]) -> None:
+    def __init__(self, file: IO[bytes], names: Mapping[tuple[str, str], Any], resolve: Callable[[Any], Any]) -> None:
         super().__init__(file)
         self._names, self._resolve = names, resolve
 
@@ -232,12 +232,48 @@ class _NamesUnpickler(_ArraysUnpickler):
     dispatch[pickle.BUILD[0]] = load_build
 
 
-def load_with_names(file: BinaryIO, names: Mapping[tuple[str, str], Any], resolve: Callable[[Any], Any]) -> Any:
+class Skipped(dict):
+    """Replaces an unknown class, function or object. Like a subclass of dict it keeps its items, but nothing else."""
+
+    __hash__ = object.__hash__  # it may be a key
+
+    def extend(self, _: Any) -> None:
+        """Drop what is added to a subclass of list or set."""
+
+    append = add = extend
+
+
+class _SkippingUnpickler(_NamesUnpickler):
+    """The same, but it replaces all that it does not know by :class:`Skipped`, without importing or calling it."""
+
+    dispatch: ClassVar = dict(_NamesUnpickler.dispatch)
+
+    def find_class(self, module: str, name: str) -> Any:
+        return self._names.get((module, name), Skipped())
+
+    def load_reduce(self) -> None:
+        if isinstance(self.stack[-2], Skipped):
+            self.skip_object(2)
+        else:
+            super().load_reduce()
+
+    def skip_object(self, operands: int) -> None:
+        self.stack[-operands:] = [Skipped()]
+
+    dispatch[pickle.REDUCE[0]] = load_reduce
+    dispatch[pickle.NEWOBJ[0]] = functools.partial(skip_object, operands=2)
+    dispatch[pickle.NEWOBJ_EX[0]] = functools.partial(skip_object, operands=3)
+
+
+def load_with_names(
+    file: IO[bytes], names: Mapping[tuple[str, str], Any], resolve: Callable[[Any], Any], *, skip_others: bool = False
+) -> Any:
     """Read the next pickle of a file. It may use only ``names``, whose keys are a module and a name in it.
 
-    ``resolve`` gives the object for a persistent ID. Other content and damage raise errors of many kinds.
+    ``resolve`` gives the object for a persistent ID. Damage raises errors of many kinds, and so does other content
+    unless ``skip_others`` is set.
     """
-    return _NamesUnpickler(file, names, resolve).load()
+    return (_SkippingUnpickler if skip_others else _NamesUnpickler)(file, names, resolve).load()
 
 
 def _stored_array(

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+import logging
 import os
 import re
 import zipfile
-from collections import OrderedDict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, BinaryIO
 
 from everypoint.base.artifacts.read_errors import is_transient, retried
@@ -17,21 +17,22 @@ if TYPE_CHECKING:
     from torch import Tensor
 
 _WRAPPERS = ("model", "state_dict", "model_state_dict", "teacher")
+_OF_TORCH = re.compile(r"^(?:module\.|_orig_mod\.)+|(?<=\.)_orig_mod\.")  # DataParallel and torch.compile add these
+
+logger = logging.getLogger(__name__)
 
 
-class _Placeholder:
-    """Replaces a class or function that a checkpoint names. Whatever its arguments, it creates an empty dict."""
+def load_tensors(path: str | os.PathLike[str], anchor: str = "", *, skip_objects: bool = True) -> dict[str, Tensor]:
+    """The tensors of a network by key, from a torch or safetensors file of any name. Nothing in the file runs.
 
-    def __new__(cls, *_: Any) -> Any:
-        return OrderedDict()  # the one type that torch's restricted unpickler gives both items and attributes
+    Args:
+        path: a weight file or a training checkpoint.
+        anchor: the pattern of a key that only this network has. It finds the network under any wrappers and prefixes.
+            Without it, only the usual wrappers such as ``{"model": ...}`` are known.
+        skip_objects: ignore pickled objects, such as parsed arguments or a scheduler, instead of refusing the file.
 
-
-def load_tensors(path: str | os.PathLike[str], *, skip_objects: bool = False) -> dict[str, Tensor]:
-    """The tensors of a weight file by key, without wrappers ({"model": ...}) and DataParallel's prefix.
-
-    Reads torch and safetensors files, whatever their names. Raises :class:`AssetError` for any other content, before
-    any of it runs. ``skip_objects`` also accepts a training checkpoint with pickled objects, such as a scheduler,
-    beside its weights. These are never created, and nothing that they name is imported or called.
+    Raises:
+        AssetError: the file is damaged, or has no named tensors.
     """
     import safetensors.torch
     import torch
@@ -39,20 +40,42 @@ def load_tensors(path: str | os.PathLike[str], *, skip_objects: bool = False) ->
     from everypoint.base.artifacts.external.torch_files import load_torch
 
     try:
-        if _is_safetensors(path):
-            content = safetensors.torch.load_file(path)
-        else:
-            skipped = skip_objects and zipfile.is_zipfile(path)
-            names = torch.serialization.get_unsafe_globals_in_checkpoint(path) if skipped else []
-            with torch.serialization.safe_globals([(_Placeholder, name) for name in names]):
-                content = load_torch(path)
+        is_plain = _is_safetensors(path)
+        content = safetensors.torch.load_file(path) if is_plain else load_torch(path, skip_objects=skip_objects)
     except Exception as error:  # torch raises many kinds of errors for hostile or damaged files
         why = first_sentence(error)
-        raise AssetError(f"{path} is not a weight file or is damaged", why, "download it again") from error
-    state = _unwrapped(content)
+        raise AssetError(f"{path} is not a weight file or is damaged", why, "download or copy it again") from error
+    state = (anchor and _anchored(content, anchor, path)) or _unwrapped(content)
     if not state or not all(isinstance(value, torch.Tensor) for value in state.values()):
-        raise AssetError(f"{path} is not a weight file", "it does not contain named tensors", "download it again")
-    return {key.removeprefix("module."): value for key, value in state.items()}
+        why, cure = "it does not contain named tensors", "use a file with the network's state_dict()"
+        raise AssetError(f"{path} is not a weight file", why, cure)
+    return {_OF_TORCH.sub("", key): value for key, value in state.items()}
+
+
+def _anchored(content: Any, anchor: str, path: str | os.PathLike[str]) -> dict[str, Tensor]:
+    """The tensors that share their prefix with the anchor. Of several networks, DINO's teacher is the one to use."""
+    tensors = {key.replace("_orig_mod.", ""): tensor for key, tensor in _nested_tensors(content, "", set())}
+    prefixes = [match[1] for key in tensors if (match := re.fullmatch(rf"(|.*?\.)(?:{anchor})", key))]
+    if not prefixes:
+        return {}
+    prefix = min(prefixes, key=lambda prefix: ("teacher" not in prefix, "ema" in prefix))
+    if len(prefixes) > 1:
+        logger.info("%s has %d networks, of which %r is used", path, len(prefixes), prefix.rstrip("."))
+    others = tuple(other for other in prefixes if not prefix.startswith(other))
+    own = (key for key in tensors if key.startswith(prefix) and not key.startswith(others))
+    return {key.removeprefix(prefix): tensors[key] for key in own}
+
+
+def _nested_tensors(content: Any, prefix: str, seen: set[int]) -> Iterator[tuple[str, Tensor]]:
+    """Yield the tensors in nested dicts, with their keys joined by dots. Dicts may refer to each other."""
+    import torch
+
+    if isinstance(content, torch.Tensor):
+        yield prefix.removesuffix("."), content
+    elif isinstance(content, dict) and id(content) not in seen:
+        seen.add(id(content))
+        for key, value in content.items():
+            yield from _nested_tensors(value, f"{prefix}{key}.", seen) if isinstance(key, str) else ()
 
 
 @retried
@@ -86,7 +109,9 @@ def first_sentence(error: Exception) -> str:
 
 
 def _unwrapped(content: Any) -> dict[str, Any]:
-    while isinstance(content, dict):
+    seen = set()  # a dict may contain itself
+    while isinstance(content, dict) and id(content) not in seen:
+        seen.add(id(content))
         inner = next((content[key] for key in _WRAPPERS if isinstance(content.get(key), dict)), None)
         if inner is None:
             return content if all(isinstance(key, str) for key in content) else {}

@@ -22,6 +22,7 @@ from everypoint.base.numerics.reproducible import replace_linear, replace_pointw
 from everypoint.base.numerics.transfers import upload
 
 Norm = Callable[[int], nn.Module]
+ANCHOR = r"(?:fnet\.conv1|feature_encoder\.convnormrelu\.0)\.weight"  # a key of RAFT's, in both formats
 STRIDE = 8  # pixels per cell
 LAYERS = {False: (64, 64, 96, 128), True: (32, 32, 64, 96)}  # small -> channels of the stem and of the three stages
 FEATURES = {False: 256, True: 128}  # small -> channels of the matching features

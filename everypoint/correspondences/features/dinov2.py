@@ -10,7 +10,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
-from everypoint.base.artifacts.weights import check_fit, load_tensors
+from everypoint.base.artifacts.weights import check_fit
 from everypoint.base.numerics.precision import dtype_for
 from everypoint.base.numerics.reproducible import linear, linear_gelu
 from everypoint.base.numerics.transfers import upload
@@ -18,8 +18,9 @@ from everypoint.correspondences.features.vit_weights import (
     ARCHITECTURES,
     IMAGENET_MEAN,
     MLP_RATIO,
-    backbone,
+    load_backbone,
     position_table,
+    table_side,
 )
 
 MODEL = "dinov2-vits14"
@@ -27,11 +28,11 @@ NETWORK = ARCHITECTURES[MODEL]
 BLOCKS, HEAD_CHANNELS = 12, 64
 
 
-def weight_shapes() -> dict[str, tuple[int, ...]]:
-    """The keys and shapes of the authors' weights."""
+def weight_shapes(side: int = NETWORK.side) -> dict[str, tuple[int, ...]]:
+    """The keys and shapes of the authors' weights, with ``side`` patches per side in the table of positions."""
     width = NETWORK.width
     layers = {"patch_embed.proj": (width, 3, NETWORK.patch, NETWORK.patch), "norm": (width,)}
-    shapes: dict[str, tuple[int, ...]] = {"cls_token": (1, 1, width), "pos_embed": (1, 1 + NETWORK.side**2, width)}
+    shapes: dict[str, tuple[int, ...]] = {"cls_token": (1, 1, width), "pos_embed": (1, 1 + side**2, width)}
     for block in (f"blocks.{number}" for number in range(BLOCKS)):
         layers |= {f"{block}.norm1": (width,), f"{block}.norm2": (width,)}
         layers |= {f"{block}.attn.qkv": (3 * width, width), f"{block}.attn.proj": (width, width)}
@@ -49,9 +50,8 @@ class Dinov2:
     """
 
     def __init__(self, weights: Path, device: torch.device | str, precision: str = "float32") -> None:
-        state = backbone(load_tensors(weights))
-        state.pop("mask_token", None)
-        check_fit(state, weight_shapes(), str(weights), MODEL)
+        state = load_backbone(weights)
+        check_fit(state, weight_shapes(table_side(state.get("pos_embed"))), str(weights), MODEL)
         self._dtype = dtype_for(precision, device)
         self._state = {
             key: tensor.to(

@@ -19,6 +19,7 @@ from everypoint.base.artifacts.weights import load_tensors, rename
 from everypoint.base.networks.empty import without_values
 from everypoint.base.networks.raft_encoder import STRIDE as CELL
 from everypoint.base.networks.raft_encoder import (
+    ANCHOR,
     encoder_names,
     feature_encoder,
     loaded,
@@ -35,7 +36,7 @@ def load_encoder(path: str | os.PathLike[str]) -> nn.Module:
 
     Raises :class:`everypoint.errors.AssetError` if the file is unreadable or does not contain the encoder.
     """
-    state = load_tensors(path)
+    state = load_tensors(path, ANCHOR)
     theirs, ours = (_part(state, prefix) for prefix in ("fnet.", "feature_encoder."))
     small = any(key.startswith(("layer1.0.conv3", "layer1.0.convnormrelu3")) for key in (*theirs, *ours))
     weights = rename(theirs, dict(encoder_names(small=small))) if theirs else ours

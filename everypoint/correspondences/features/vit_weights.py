@@ -8,6 +8,7 @@ token, and stores only the positions of the patches.
 from __future__ import annotations
 
 import logging
+import math
 import os
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -88,12 +89,17 @@ def empty_network(model: str, size: tuple[int, int] | None = None) -> nn.Module:
     )
 
 
-def expected_shapes(model: str, *, authors: bool) -> dict[str, tuple[int, ...]]:
-    """Keys and shapes of a model's weights, in the authors' format (without DINOv2's ``mask_token``) or in timm's."""
-    shapes, net = shapes_of(empty_network(model)), ARCHITECTURES[model]
+def expected_shapes(model: str, *, authors: bool, side: int = 0) -> dict[str, tuple[int, ...]]:
+    """Keys and shapes of a model's weights, in the authors' format (without DINOv2's ``mask_token``) or in timm's.
+
+    ``side`` is that of the table of positions, if the training images had another size than the published ones.
+    """
+    net = ARCHITECTURES[model]
+    side = side or net.side
+    shapes = shapes_of(empty_network(model, (side * net.patch, side * net.patch)))
     if authors and net.registers:
         shapes["register_tokens"] = shapes.pop("reg_token")
-        shapes["pos_embed"] = (1, 1 + net.side**2, net.width)
+        shapes["pos_embed"] = (1, 1 + side**2, net.width)
     return shapes
 
 
@@ -103,14 +109,13 @@ def load_vit(path: str | os.PathLike[str], model: str) -> dict[str, Tensor]:
     Raises :class:`AssetError` if the file is unreadable or does not fit ``model``. If it fits another known model, the
     error names it.
     """
-    state = backbone(load_tensors(path))
-    state.pop("mask_token", None)  # only used in training
-    authors = "register_tokens" in state
+    state = load_backbone(path)
+    authors, side = "register_tokens" in state, table_side(state.get("pos_embed"))
     try:
-        check_fit(state, expected_shapes(model, authors=authors), str(path), model)
+        check_fit(state, expected_shapes(model, authors=authors, side=side), str(path), model)
     except AssetError as error:
         shapes = {key: tuple(tensor.shape) for key, tensor in state.items()}
-        others = [other for other in ARCHITECTURES if shapes == expected_shapes(other, authors=authors)]
+        others = [other for other in ARCHITECTURES if shapes == expected_shapes(other, authors=authors, side=side)]
         cure = f"set features.model to {others[0]}, whose weights these are" if others else error.cure
         raise AssetError(error.what, error.why, cure) from error
     if authors:
@@ -118,15 +123,16 @@ def load_vit(path: str | os.PathLike[str], model: str) -> dict[str, Tensor]:
         state["cls_token"] = state["cls_token"] + table[:, :1]
         state["pos_embed"] = table[:, 1:]
         state["reg_token"] = state.pop("register_tokens")
-    return {key: tensor.float() for key, tensor in state.items()}
+    return state
 
 
-def backbone(state: Mapping[str, Tensor]) -> dict[str, Tensor]:
-    """The weights of the network itself, without the projection head that training checkpoints also contain."""
+def load_backbone(path: str | os.PathLike[str]) -> dict[str, Tensor]:
+    """The weights of the network in a file, without the heads and the mask token that only its training needs."""
+    state = load_tensors(path, r"(?:embeddings\.)?cls_token")
     if "embeddings.cls_token" in state:
-        return _from_transformers(state)
-    inner = {key.removeprefix("backbone."): tensor for key, tensor in state.items() if key.startswith("backbone.")}
-    return inner or dict(state)
+        state = _from_transformers(state)
+    state = rename_keys(state, [(r"^blocks\.\d+\.(\d+)\.", r"blocks.\1.")])  # DINOv2 trains its blocks in chunks
+    return {key: tensor for key, tensor in state.items() if not key.startswith(("mask_token", "head."))}
 
 
 def _from_transformers(state: Mapping[str, Tensor]) -> dict[str, Tensor]:
@@ -138,6 +144,11 @@ def _from_transformers(state: Mapping[str, Tensor]) -> dict[str, Tensor]:
     return renamed
 
 
+def table_side(table: Tensor | None) -> int:
+    """The patches per side in a table of positions [1, side^2 (+ 1), C]; 0 for anything else."""
+    return math.isqrt(table.shape[1]) if table is not None and table.ndim == 3 else 0
+
+
 def position_table(table: Tensor, model: str, grid: tuple[int, int]) -> Tensor:
     """Resize the table of positions [1, side^2 (+ 1), C] to a grid of (h, w) patches: [1, h w (+ 1), C].
 
@@ -145,15 +156,15 @@ def position_table(table: Tensor, model: str, grid: tuple[int, int]) -> Tensor:
     and no antialiasing; those with registers use the exact size and antialiasing. timm does the latter for all of them,
     which shifts positions by up to 0.1 patches and blurs small tables.
     """
-    net = ARCHITECTURES[model]
-    if grid == (net.side, net.side):
+    side = table_side(table)
+    if grid == (side, side):
         return table
-    prefix, cells = table[:, : -(net.side**2)], table[:, -(net.side**2) :]
-    cells = cells.reshape(1, net.side, net.side, -1).permute(0, 3, 1, 2)
-    if net.registers:
+    prefix, cells = table[:, : -(side**2)], table[:, -(side**2) :]
+    cells = cells.reshape(1, side, side, -1).permute(0, 3, 1, 2)
+    if ARCHITECTURES[model].registers:
         cells = F.interpolate(cells, size=grid, mode="bicubic", antialias=True)
     else:
-        factors = tuple((patches + 0.1) / net.side for patches in grid)
+        factors = tuple((patches + 0.1) / side for patches in grid)
         cells = F.interpolate(cells, scale_factor=factors, mode="bicubic")
     return torch.cat([prefix, cells.permute(0, 2, 3, 1).flatten(1, 2)], dim=1)
 

@@ -176,14 +176,15 @@ xfeat:
 
 dino-vits16:
   kind: weights
+  file: dino_deitsmall16_pretrain.pth
   sha256: null
   licence: Apache-2.0
   licence_url: https://github.com/facebookresearch/dino/blob/main/LICENSE
   note: DINO ViT-S/16
   fits: features backend vit
   sources:
-    - url: https://dl.fbaipublicfiles.com/dino/dino_deitsmall16_pretrain/dino_deitsmall16_pretrain.pth
     - asset: timm-dino-vits16
+    - url: https://dl.fbaipublicfiles.com/dino/dino_deitsmall16_pretrain/dino_deitsmall16_pretrain.pth
 
 timm-dino-vits16:
   kind: weights
@@ -280,13 +281,14 @@ sam2.1-tiny:
 depth-anything-v2-small:
   kind: weights
   file: depth-anything-v2-small.safetensors
-  sha256: null
+  sha256: 3152477ce0d8d6978d76b995120de97cb5b928701fd0f817769f59e249a16b70
+  bytes: 99173660
   licence: Apache-2.0
   licence_url: https://huggingface.co/depth-anything/Depth-Anything-V2-Small-hf
   note: Depth Anything V2 small, in the layout of transformers; larger models are CC-BY-NC-4.0 and not listed
   fits: depth backend depth-anything
   sources:
-    - url: https://huggingface.co/depth-anything/Depth-Anything-V2-Small-hf/resolve/main/model.safetensors
+    - url: https://huggingface.co/depth-anything/Depth-Anything-V2-Small-hf/resolve/5426e4f0f36572d16453bbda7a8389317b1bef99/model.safetensors
 
 zoedepth-kitti:
   kind: weights
@@ -326,25 +328,27 @@ zoedepth-nyu-kitti:
 
 cotracker3-offline:
   kind: weights
-  sha256: null
+  sha256: 2670d4562ed69326dda775a26e54883925cd11b6fc9b24cb7aa9f8078bce7834
+  bytes: 101890938
   licence: CC-BY-NC-4.0
   licence_url: https://github.com/facebookresearch/co-tracker/blob/main/LICENSE.md
   needs_acceptance: true
   note: CoTracker3 offline; non-commercial use only
   fits: sparse source cotracker, tracker cotracker
   sources:
-    - url: https://huggingface.co/facebook/cotracker3/resolve/main/scaled_offline.pth
+    - url: https://huggingface.co/facebook/cotracker3/resolve/bf55ea50d4390e1820a267f131cd6587240fb2c5/scaled_offline.pth
 
 cotracker3-online:
   kind: weights
-  sha256: null
+  sha256: 205d34789f19699d64b22cf93f9b697f15f28d4025240e31532e504109837218
+  bytes: 101695610
   licence: CC-BY-NC-4.0
   licence_url: https://github.com/facebookresearch/co-tracker/blob/main/LICENSE.md
   needs_acceptance: true
   note: CoTracker3 online; non-commercial use only
   fits: sparse source cotracker, tracker cotracker
   sources:
-    - url: https://huggingface.co/facebook/cotracker3/resolve/main/scaled_online.pth
+    - url: https://huggingface.co/facebook/cotracker3/resolve/bf55ea50d4390e1820a267f131cd6587240fb2c5/scaled_online.pth
 
 cotracker3-offline-baseline:
   kind: weights

@@ -2,17 +2,19 @@
 
 torch has no safe reader for its format of before 1.6, in which RAFT's authors have published their weights. Such a
 file has five pickles: a magic number, a version, facts of the machine, the content, and the keys of the storages. Then
-follow the storages, each with its length in elements.
+follow the storages, each with its length in elements. A newer file is a zip with one pickle and one member per storage.
+torch's safe reader of that refuses the objects in a training checkpoint, and cannot skip them.
 """
 
 import os
+import zipfile
 from collections import OrderedDict
 from typing import Any, BinaryIO
 
 import torch
 from torch import Tensor
 
-from everypoint.base.artifacts.pickles import load_with_names
+from everypoint.base.artifacts.pickles import Skipped, load_with_names
 
 _MAGIC = b"\x80\x02\x8a\x0a" + (0x1950A86A20F9469CFC6C).to_bytes(10, "little") + b"."  # the first pickle
 _STORAGES = {
@@ -29,15 +31,40 @@ _STORAGES = {
 }
 
 
-def load_torch(path: str | os.PathLike[str]) -> Any:
-    """The tensors and plain data of a file, on the CPU. Other content and damage raise errors of many kinds."""
+def load_torch(path: str | os.PathLike[str], *, skip_objects: bool = False) -> Any:
+    """The tensors and plain data of a file, on the CPU. Other content and damage raise errors of many kinds.
+
+    With ``skip_objects``, other objects become :class:`Skipped`. Nothing that they name is imported or called.
+    """
     with open(path, "rb") as file:
         if file.read(len(_MAGIC)) == _MAGIC:
-            return _load_old_format(file)
+            return _load_old_format(file, skip_objects)
+        if skip_objects:
+            return _load_zip(file)
     return torch.load(path, map_location="cpu", weights_only=True)
 
 
-def _load_old_format(file: BinaryIO) -> Any:
+def _load_zip(file: BinaryIO) -> Any:
+    storages: dict[str, Tensor] = {}
+
+    def storage(reference: tuple[Any, ...]) -> Tensor | Skipped:
+        _, dtype, key, *_ = reference
+        if not isinstance(dtype, torch.dtype):  # complex or quantised numbers
+            return Skipped()
+        if key not in storages:
+            data = bytearray(archive.read(f"{folder}/data/{key}"))
+            storages[key] = torch.frombuffer(data, dtype=dtype) if data else torch.zeros(0, dtype=dtype)
+        return storages[key]
+
+    with zipfile.ZipFile(file) as archive:
+        folder = archive.namelist()[0].partition("/")[0]
+        if f"{folder}/byteorder" in archive.namelist() and archive.read(f"{folder}/byteorder") != b"little":
+            raise ValueError("its numbers are big-endian")
+        with archive.open(f"{folder}/data.pkl") as index:
+            return load_with_names(index, _NAMES, storage, skip_others=True)
+
+
+def _load_old_format(file: BinaryIO, skip_objects: bool) -> Any:
     storages: dict[str, Tensor] = {}
     unclaimed_bytes = os.fstat(file.fileno()).st_size
 
@@ -52,7 +79,7 @@ def _load_old_format(file: BinaryIO) -> Any:
             storages[key] = torch.zeros(length, dtype=dtype)
         return storages[key]
 
-    _, machine, content, keys = (load_with_names(file, _NAMES, storage) for _ in range(4))
+    _, machine, content, keys = (load_with_names(file, _NAMES, storage, skip_others=skip_objects) for _ in range(4))
     if not machine["little_endian"] or sorted(keys) != sorted(storages):
         raise ValueError("it does not have the storages that its tensors name")
     for key in keys:
@@ -62,14 +89,16 @@ def _load_old_format(file: BinaryIO) -> Any:
     return content
 
 
-def _tensor(storage: Tensor, offset: int, shape: tuple[int, ...], strides: tuple[int, ...], *_: Any) -> Tensor:
+def _tensor(storage: Any, offset: int, shape: tuple[int, ...], strides: tuple[int, ...], *_: Any) -> Any:
     """A view, which torch checks against the storage's bounds."""
-    return storage.as_strided(shape, strides, offset)
+    return storage.as_strided(shape, strides, offset) if isinstance(storage, Tensor) else Skipped()
 
 
 _NAMES: dict[tuple[str, str], Any] = {
     ("collections", "OrderedDict"): OrderedDict,
     ("torch._utils", "_rebuild_tensor_v2"): _tensor,
     ("torch._utils", "_rebuild_parameter"): lambda tensor, *_: tensor,
+    ("torch._utils", "_rebuild_parameter_with_state"): lambda tensor, *_: tensor,
+    ("torch._tensor", "_rebuild_from_type_v2"): lambda of, _, values, __: _tensor(*values) if of is _tensor else of,
     **{("torch", name): dtype for name, dtype in _STORAGES.items()},
 }

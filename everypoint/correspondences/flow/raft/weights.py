@@ -16,7 +16,7 @@ from torch import Tensor
 
 from everypoint.base.artifacts.weights import check_fit, load_tensors, rename
 from everypoint.base.networks.empty import without_values
-from everypoint.base.networks.raft_encoder import encoder_names, shapes_of
+from everypoint.base.networks.raft_encoder import ANCHOR, encoder_names, shapes_of
 from everypoint.correspondences.flow.raft.parts import RaftParts
 
 
@@ -66,4 +66,4 @@ def to_torchvision(state: Mapping[str, Tensor], name: str = "the weights") -> tu
 
 def load_weights(path: str | os.PathLike[str]) -> tuple[dict[str, Tensor], bool]:
     """Read a weight file in either format; returns torchvision's state and whether it is the small network."""
-    return to_torchvision(load_tensors(path), str(path))
+    return to_torchvision(load_tensors(path, ANCHOR), str(path))

@@ -101,7 +101,7 @@ class CotrackerRunner:
 
     def _loaded(self) -> Any:
         package, name = _package(), self._options.model
-        load_tensors(self.weights)
+        load_tensors(self.weights, skip_objects=False)
         kind = "CoTrackerOnlinePredictor" if self._model.online else "CoTrackerPredictor"
         arguments = {"checkpoint": str(self.weights), "window_len": self._model.window, **self._model.arguments}
         try:

@@ -73,7 +73,7 @@ def load_network(path: str | os.PathLike[str]) -> PipsNetwork:
 
     Raises :class:`everypoint.errors.AssetError` if the file cannot be read or does not fit the network.
     """
-    state, network = load_tensors(path, skip_objects=True), PipsNetwork()  # the authors pickled a scheduler
+    state, network = load_tensors(path), PipsNetwork()
     check_fit(state, shapes_of(network), str(path), "PIPs++")
     network.load_state_dict(state)
     return network.eval()

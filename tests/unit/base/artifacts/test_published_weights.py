@@ -55,14 +55,12 @@ def test_the_double_loads_and_has_the_published_size(name, tmp_path):
         path.unlink()  # pytest would keep gigabytes
 
 
-def test_a_pickled_scheduler_is_skipped_only_on_request(tmp_path):
+def test_a_pickled_scheduler_is_skipped_or_refused(tmp_path):
     state = {"layer.weight": torch.arange(6.0).view(2, 3)}
     torch.save(training_checkpoint(state), path := tmp_path / "model-000200000.pth")
-    allowed = torch.serialization.get_safe_globals()
-    torch.testing.assert_close(load_tensors(path, skip_objects=True), state)
-    assert set(torch.serialization.get_safe_globals()) == set(allowed)
+    torch.testing.assert_close(load_tensors(path), state)
     with pytest.raises(AssetError):
-        load_tensors(path)
+        load_tensors(path, skip_objects=False)
 
 
 def test_skipped_objects_run_nothing_and_are_no_weights(tmp_path):
@@ -73,8 +71,8 @@ def test_skipped_objects_run_nothing_and_are_no_weights(tmp_path):
             return subprocess.call, (["touch", str(marker)],)
 
     torch.save({"model_state_dict": {"weight": torch.ones(1)}, "other": Command()}, path)
-    assert list(load_tensors(path, skip_objects=True)) == ["weight"]
+    assert list(load_tensors(path)) == ["weight"]
     torch.save({"model_state_dict": {"weight": Command()}}, path)
     with pytest.raises(AssetError, match="does not contain named tensors"):
-        load_tensors(path, skip_objects=True)
+        load_tensors(path)
     assert not marker.exists()
