@@ -94,6 +94,7 @@ def write_report(results: Path, options: dict[str, Any]) -> None:
     for mode, group in means.items():
         for preset, mean in group.items():
             totals[preset].setdefault("scores", {})[mode] = mean.values
+            totals[preset].setdefault("scored_clips", {})[mode] = mean.counted
     atomic.write_json(results / "summary.json", {"everypoint": __version__, "presets": totals, "state": state})
 
 

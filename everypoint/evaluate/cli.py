@@ -148,7 +148,7 @@ def run(arguments: argparse.Namespace) -> None:
     from everypoint.base.artifacts.atomic import plain
     from everypoint.data.video.sources.badja import is_joints
     from everypoint.evaluate.files import load_ground_truth
-    from everypoint.evaluate.protocol import mean_over_videos, protocol_line
+    from everypoint.evaluate.protocol import is_scored, mean_over_videos, protocol_line, why_unscored
 
     if is_joints(arguments.truth):
         results = [_evaluate_joints(arguments)]
@@ -156,7 +156,8 @@ def run(arguments: argparse.Namespace) -> None:
         truths = load_ground_truth(arguments.truth, arguments.video)
         results = [_evaluate(_file_of(arguments, truths, truth), truth, arguments) for truth in truths]
     mode = next((mode for result in results for mode in result["modes"]), "strided")
-    mean, counted = mean_over_videos(result["modes"][mode] for result in results)
+    scored = [result for result in results if is_scored(result["modes"][mode])]
+    mean, counted = mean_over_videos(result["modes"][mode] for result in scored or results)
     if arguments.json:
         print(json.dumps(plain({"videos": results, "mean": {mode: mean}, "counted": {mode: counted}}), indent=1))
         return
@@ -164,13 +165,13 @@ def run(arguments: argparse.Namespace) -> None:
         _print_table(result["video"], protocol_line(result["protocol"], mode), result["modes"][mode])
         for topic, note in result["notes"].items():
             print(f"  {topic}: {note}")
-    if len(results) > 1:
-        frames = _range(result["protocol"]["frames"] for result in results)
+        if not is_scored(result["modes"][mode]):
+            print(f"  {why_unscored(mode, result['modes'][mode])}")
+    if len(results) > 1 and scored:
+        frames = _range(result["protocol"]["frames"] for result in scored)
         line = protocol_line(results[0]["protocol"] | {"frames": frames}, mode)
-        _print_table(f"mean over {len(results)} videos", line, mean)
-        for name, count in counted.items():
-            if count < len(results):
-                print(f"  {name}: {len(results) - count} of {len(results)} videos are left out, as they have no value")
+        partial = {name: count for name, count in counted.items() if 0 < count < len(scored)}
+        _print_table(f"mean over {len(scored)} video{'s' * (len(scored) != 1)}", line, mean, partial)
 
 
 def _file_of(arguments: argparse.Namespace, truths: list[GroundTruth], truth: GroundTruth) -> Path:
@@ -233,11 +234,11 @@ def _range(values: Iterable[int]) -> str:
     return str(values[0]) if values[0] == values[-1] else f"{values[0]} to {values[-1]}"
 
 
-def _print_table(title: str, line: str, scores: dict[str, float]) -> None:
+def _print_table(title: str, line: str, scores: dict[str, float], partial: dict[str, int] | None = None) -> None:
     print(f"{title}: {line}")
     of_pips = f" (PIPs++: {scores['pips_queries']}, those at frame 0)" if "pips_queries" in scores else ""
     print(f"  {'queries':<20}{scores['queries']:>9}{of_pips}")
     for label, key, factor, unit in (row for row in ROWS if row[1] in scores):
         value = scores[key]
         shown = f"{factor * value:9.2f} {unit}" if math.isfinite(value) else f"{value:>9}"
-        print(f"  {label:<20}{shown}")
+        print(f"  {label:<20}{shown}" + (f" (of {partial[key]} only)" if partial and key in partial else ""))

@@ -51,8 +51,7 @@ def evaluate_dataset(tracks: Tracks, reader: Reader, labels: Labels, size: Size)
 
 
 def _of_pips(labels: Labels, xy: np.ndarray, visible: np.ndarray, size: Size) -> dict[str, float]:
-    scores = pips_metrics(xy, labels.xy, labels.valid, size)
-    return scores if labels.valid[1:].any() else dict.fromkeys(scores, np.nan)
+    return pips_metrics(xy, labels.xy, labels.valid, size)
 
 
 def _of_replica(labels: Labels, xy: np.ndarray, visible: np.ndarray, size: Size) -> dict[str, float]:
@@ -64,7 +63,7 @@ def _of_replica(labels: Labels, xy: np.ndarray, visible: np.ndarray, size: Size)
         "accuracy_visible": _within(distance, THRESHOLDS, counted & labels.visible),
         "accuracy_occluded": _within(distance, THRESHOLDS, counted & labels.occluded),
         "accuracy": _within(distance, THRESHOLDS, counted),
-        "survival_50": float(1 - is_lost.mean()),
+        "survival_50": float(1 - is_lost.mean()) if (counted & labels.visible).any() else np.nan,
     }
 
 
@@ -75,13 +74,14 @@ def _of_ego(labels: EgoLabels, xy: np.ndarray, visible: np.ndarray, size: Size) 
     in_view = np.asarray(((index >= 0) & (index <= sides)).all(axis=-1))
     valid, left = labels.valid & later, labels.outside & later
     distance = _distance(xy, labels.xy, EgoPoints.size[::-1] / sides)
+    rated = labels.has_visibility & labels.has_visibility[1:].any()  # the query frame alone measures nothing
     distance[~_after_the_last(left & ~in_view)] = np.inf  # a tracker must have noticed that the point was gone
     return _of_pips(labels, xy, visible, size) | {
         "accuracy_8_to_24": _within(_distance(xy, labels.xy, SCORED_SIZE / sides), EGO_THRESHOLDS_PX, valid),
         "reidentification": _within(distance, EGO_THRESHOLDS_PX, valid & _after_the_last(left)),
         "in_view_accuracy": _share(in_view, valid | (labels.covered & later)),
         "out_of_view_accuracy": _share(~in_view, left),
-        "visibility_accuracy": _share(visible == labels.visible, labels.has_visibility),
+        "visibility_accuracy": _share(visible == labels.visible, rated),
     }
 
 

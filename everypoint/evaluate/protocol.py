@@ -6,7 +6,7 @@ Scores always refer to 256x256 pixels, whatever the size of the video.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -28,6 +28,7 @@ from everypoint.evaluate.tapvid import (
 )
 
 TRACK_THESE_QUERIES = "track with the queries of these annotations and this query mode and stride"
+COUNTS = ("queries", "pips_queries")  # among the scores of a video
 QUERY_TOLERANCE = 0.05  # largest distance between the query of a track and the annotated one, in pixels at 256x256
 
 
@@ -229,6 +230,28 @@ def protocol_line(protocol: dict[str, Any], mode: QueryMode) -> str:
     return ", ".join(parts)
 
 
+def is_scored(scores: Mapping[str, Any]) -> bool:
+    """Whether a video has a value of any metric. It has none if no label follows a query."""
+    return any(value is not None and np.isfinite(value) for name, value in scores.items() if name not in COUNTS)
+
+
+def why_unscored(mode: str, scores: Mapping[str, Any]) -> str:
+    """The sentence about a video that has no score in a query mode."""
+    why = "no frame is labelled besides those of the queries" if scores.get("queries") else "no label gives a query"
+    cure = "; the query mode first uses any frame" if mode == "strided" and not scores.get("queries") else ""
+    return f"no score in query mode {mode}, because {why}{cure}"
+
+
+def coverage(counted: Mapping[str, int], videos: int) -> str:
+    """The sentence about the metrics, by their names, that fewer than all ``videos`` have; empty if there are none.
+
+    >>> coverage({"AJ": 3, "TC": 2, "AJ_RD": 0}, 3)
+    'Of the 3 videos, TC covers 2.'
+    """
+    partial = [f"{name} covers {count}" for name, count in counted.items() if 0 < count < videos]
+    return f"Of the {videos} videos, {', '.join(partial)}." if partial else ""
+
+
 def mean_over_videos(scores: Iterable[dict[str, float]]) -> tuple[dict[str, float], dict[str, int]]:
     """The mean of each score over videos, as in the benchmark, and the number of videos that have the score.
 
@@ -240,7 +263,7 @@ def mean_over_videos(scores: Iterable[dict[str, float]]) -> tuple[dict[str, floa
         values = np.array([np.nan if row.get(name) is None else row[name] for row in rows], np.float64)
         kept = values[np.isfinite(values)]
         counted[name] = len(kept)
-        if name in ("queries", "pips_queries"):
+        if name in COUNTS:
             means[name] = int(kept.sum())
         else:
             means[name] = float(kept.mean()) if len(kept) else float("nan")

@@ -23,16 +23,16 @@ def pips_metrics(
 
     d is the distance, with each axis scaled to a 256x256 frame:
 
-    * ``d_x``: share of valid points with d < x, without frame 0. It is 0 if no point is valid after frame 0, because
-      1e-6 is added to the denominator.
+    * ``d_x``: share of valid points with d < x, without frame 0.
     * ``d_avg``: the mean of the five.
     * ``survival_16``: share of all (frame, track) pairs, including frame 0, before the track's first valid frame with
       d > 16. Invalid frames never end a track.
     * ``median_l2``: the median of d over a track's valid frames, including frame 0, averaged over tracks. It is nan if
       a track has no valid frame.
 
-    All are nan if there is no track. The arithmetic is float32 as in the reference (medians are averaged in float64),
-    so equal inputs give exactly the same numbers. A prediction that is not finite counts as infinitely far away.
+    All are nan if no point is valid after frame 0, where the reference gives a perfect survival and median. The
+    arithmetic is float32 as in the reference (medians are averaged in float64), so other inputs give exactly its
+    numbers. A prediction that is not finite counts as infinitely far away.
 
     Args:
         pred_tracks: [T, N, 2], (x, y) in pixels of a frame of ``size``. Both arrays must use the same pixel convention.
@@ -51,7 +51,7 @@ def pips_metrics(
         )
     mask = np.asarray(valid, bool)  # [T, N]
     names = [f"d_{threshold}" for threshold in THRESHOLDS]
-    if mask.size == 0:
+    if not mask[1:].any():
         return dict.fromkeys([*names, "d_avg", "survival_16", "median_l2"], float("nan"))
 
     distance = _scaled_distance(pred, gt, size)  # [T, N]

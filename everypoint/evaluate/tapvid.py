@@ -119,14 +119,14 @@ def temporal_coherence(
 
     It uses all triples of consecutive frames in which the point is truly visible, including the query frame, and with
     ``pred_occluded`` also predicted visible. Triples with a predicted position that is not finite are left out. The
-    result is 0 if no triple remains. Shapes are as in :func:`tapvid_metrics`.
+    result is nan if no triple remains. Shapes are as in :func:`tapvid_metrics`.
     """
     shown = has_position(gt_tracks, gt_occluded) & np.isfinite(pred_tracks).all(axis=-1)
     if pred_occluded is not None:
         shown &= ~pred_occluded
     triples = shown[:, :-2] & shown[:, 1:-1] & shown[:, 2:]  # [N, T - 2]
     if not triples.any():
-        return 0.0
+        return float("nan")
     with np.errstate(invalid="ignore"):
         difference = _acceleration(pred_tracks) - _acceleration(gt_tracks)  # [N, T - 2, 2]
     return float(np.mean(np.linalg.norm(difference[triples], axis=-1)))

@@ -71,4 +71,4 @@ def measures(estimate: np.ndarray, clip: Sample) -> dict[str, float]:
     seen, hidden = clip.valids * clip.visibs, clip.valids * (1 - clip.visibs)
     errors = {"l1": (l1, clip.valids), "l1_vis": (l1, seen)}
     errors |= {"ate_all": (l2, clip.valids), "ate_vis": (l2, seen), "ate_occ": (l2, hidden)}
-    return found | {name: float(masked_mean(*error)) for name, error in errors.items()}
+    return found | {name: float(masked_mean(of, mask)) if mask.any() else np.nan for name, (of, mask) in errors.items()}

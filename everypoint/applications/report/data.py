@@ -11,6 +11,7 @@ from typing import Any
 from everypoint.base.artifacts.runs.fit_log import fit_warnings
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.video.sources.discover import Entry
+from everypoint.evaluate.protocol import is_scored
 
 
 @dataclass(frozen=True)
@@ -109,8 +110,9 @@ class VideoReport:
     annotations: Path | None = None  # annotations.npz, if it has ground truth
 
     def scores(self, preset: str, mode: str) -> Mapping[str, Any]:
-        """The scores of a preset in a query mode; empty if it was not measured."""
-        return self.results[preset].scores.get(mode, {}) if preset in self.results else {}
+        """The scores of a preset in a query mode; empty if it was not measured, or no metric has a value."""
+        scores = self.results[preset].scores.get(mode, {}) if preset in self.results else {}
+        return scores if is_scored(scores) else {}
 
     @property
     def rendered(self) -> bool:

@@ -47,6 +47,7 @@ class Score(NamedTuple):
     difference: float | None = None  # from the baseline
     low: float | None = None  # the confidence interval of that difference
     high: float | None = None
+    videos: int | None = None  # that have this metric
 
 
 @dataclass(frozen=True)
@@ -97,6 +98,7 @@ def score_of(values: np.ndarray, baseline: np.ndarray | None = None) -> Score:
     if not values.size:
         return Score()
     score = Score(float(values.mean()), float(values.mean(1).std(ddof=1)) if len(values) > 1 else None)
+    score = score._replace(videos=values.shape[1])
     if baseline is None:
         return score
     differences = values.mean(0) - baseline.mean(0)
@@ -116,7 +118,10 @@ def _comparison(videos: Sequence[VideoReport], experiment: Experiment, mode: str
     table = Comparison(mode, experiment.baseline, common, display_names=experiment.display_names)
     if missing := [run for run in planned if run not in finished]:
         table.notes.append(f"No result: {some(missing, 5)}.")
-    names = {video.name for video in common}
+    unscored = [video.name for video in videos if _has_no_labels(video, mode)]
+    if unscored:
+        table.notes.append(f"Left out, because the labels give no score in this query mode: {some(unscored, 5)}.")
+    names = {*unscored, *(video.name for video in common)}
     if left_out := [video.name for video in videos if video.name not in names]:
         table.notes.append(f"Left out, because not every run has a result there: {some(left_out, 5)}.")
     fits = [(run, video) for video in common for run in finished]
@@ -131,6 +136,12 @@ def _comparison(videos: Sequence[VideoReport], experiment: Experiment, mode: str
         else:
             table.rows.extend(_published_rows(paper))
     return table
+
+
+def _has_no_labels(video: VideoReport, mode: str) -> bool:
+    """Whether a video was evaluated, but no metric could be measured."""
+    evaluated = [run for run, result in video.results.items() if mode in result.scores]
+    return bool(evaluated) and not any(video.scores(run, mode) for run in evaluated)
 
 
 def _has_result(video: VideoReport, run: str, mode: str) -> bool:

@@ -4,7 +4,7 @@ import csv
 import io
 import re
 import unicodedata
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -12,6 +12,7 @@ from everypoint.applications.report.experiment import CONFIDENCE, METRICS, Compa
 from everypoint.applications.report.scores import Metric
 from everypoint.applications.report.tables import shared_protocol, time_text
 from everypoint.base.artifacts.stored_tracks import spreadsheet_safe
+from everypoint.evaluate.protocol import coverage
 
 NONE = "\N{EN DASH}"
 MINUS = "\N{MINUS SIGN}"
@@ -67,20 +68,35 @@ def _mean(metric: Metric, score: Score) -> str:
 
 def _difference(score: Score) -> str:
     values = score.difference, score.low, score.high
-    texts = [f"{100 * value:+z.1f}".replace("-", MINUS) for value in values if value is not None]
+    texts = [_signed(100 * value) for value in values if value is not None]
     return "{} [{}, {}]".format(*texts) if len(texts) == 3 else "".join(texts) or NONE
+
+
+def _signed(percent: float) -> str:
+    """A difference with one decimal, or with two if that would hide it. Zero has no sign."""
+    if abs(percent) < 0.005:
+        return "0.00"
+    return f"{percent:+.{1 if abs(percent) >= 0.05 else 2}f}".replace("-", MINUS)
+
+
+def _coverage(table: Comparison, metrics: Container[Metric] = METRICS) -> list[str]:
+    """The sentence about those metrics that only some of the videos have, if there are any."""
+    counts = [max((row.scores[k].videos or 0 for row in table.rows), default=0) for k in range(len(METRICS))]
+    counted = {HEADINGS[k][:-2]: count for k, count in enumerate(counts) if METRICS[k] in metrics}
+    return [sentence] if (sentence := coverage(counted, len(table.videos))) else []
 
 
 def _explanations(table: Comparison) -> list[str]:
     count = len(table.videos)
     protocols = [of.metrics["protocol"] for video in table.videos for of in video.results.values() if of.metrics]
     protocol = ", ".join(shared_protocol(protocols, table.mode)) if protocols else "no scores"
-    sentences = [f"Means over {count} video{'s' * (count != 1)} ({protocol})."]
+    sentences = [f"Means over {count} video{'s' * (count != 1)} ({protocol}).", *_coverage(table)]
     scores = [row.scores[table.leading] for row in table.rows]
     if any(score.std is not None for score in scores):
         sentences.append("± is the standard deviation over seeds.")
     if any(score.difference is not None for score in scores):
-        interval = f", with its {100 * CONFIDENCE:.0f} % confidence interval over videos" * (count > 1)
+        has_interval = any(score.low is not None for score in scores)
+        interval = f", with its {100 * CONFIDENCE:.0f} % confidence interval over videos" * has_interval
         baseline = table.shown(table.baseline)
         sentences.append(f"Δ{METRICS[table.leading].label} is the paired difference from {baseline}{interval}.")
     return [*sentences, "Times are elapsed times per video; the total includes shared stages."]
@@ -98,6 +114,7 @@ def score_lines(tables: Sequence[Comparison]) -> list[str]:
         cells += [[row[0], *(row[k].replace("±", "+-").replace(NONE, "-") for k in shown)] for row in rows]
         first, *widths = (max(map(len, column)) for column in zip(*cells, strict=True))
         lines += ["  ".join([name.ljust(first), *map(str.rjust, scores, widths)]) for name, *scores in cells]
+        lines += [line.replace("δ", "delta") for line in _coverage(table, [of for of in METRICS if of.better > 0])]
     return lines
 
 

@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 
 from everypoint.applications.report.experiment_tables import TextTable
 from everypoint.applications.report.scores import Mean, Means, metrics_of
-from everypoint.applications.report.tables import shared_protocol
+from everypoint.applications.report.tables import mean_notes, shared_protocol
 from everypoint.data.video.datasets.base import Published
 from everypoint.data.video.datasets.registry import READERS
 
@@ -44,4 +44,4 @@ def mean_table(
         [name, clips, *(metric.text(values.get(metric.key)) for metric in metrics)] for name, clips, values in rows
     ]
     cited = [f"({number}) {source}." for number, source in enumerate(sources, 1)]
-    return TextTable(head, cells, " ".join([*sentences, *cited]))
+    return TextTable(head, cells, " ".join([*sentences, *mean_notes({mode: group}), *cited]))

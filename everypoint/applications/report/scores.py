@@ -130,7 +130,7 @@ def means_of(videos: Sequence[VideoReport]) -> Means:
                 values = {key: finite(value) for key, value in scores.items()}
                 names = [video.name for video in measured]
                 group[preset] = Mean(names, protocols, values, counted, _mean_by_time(metrics, mode))
-    return means
+    return {mode: group for mode, group in means.items() if group}
 
 
 def over_seeds(videos: Sequence[VideoReport], runs: Mapping[str, Sequence[str]]) -> list[VideoReport]:

@@ -14,6 +14,7 @@ from everypoint.applications.report.scores import BY_THRESHOLD, MAIN, common_pro
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.stored_tracks import spreadsheet_safe
 from everypoint.errors import ArtifactError
+from everypoint.evaluate.protocol import is_scored, why_unscored
 
 KNOWN = tuple(metric.key for metric in (*MAIN, *BY_THRESHOLD))
 
@@ -84,7 +85,9 @@ def _video_rows(videos: Sequence[VideoReport]) -> Iterator[_Row]:
                 yield _Row("video", video.name, preset, status=status, seed=seed, note=note)
             for mode, scores in result.scores.items():
                 protocol = flat_protocol(result.metrics["protocol"])
-                yield _Row("video", video.name, preset, mode, videos=1, seed=seed, scores=scores, protocol=protocol)
+                row = _Row("video", video.name, preset, mode, videos=1, seed=seed, scores=scores, protocol=protocol)
+                unscored = {"status": "no ground truth", "videos": 0, "note": why_unscored(mode, scores)}
+                yield row if is_scored(scores) else row._replace(**unscored)
 
 
 def _mean_rows(videos: Sequence[VideoReport], of_videos: Sequence[_Row]) -> list[_Row]:

@@ -10,6 +10,7 @@ from everypoint.applications.report.data import PresetReport, VideoReport, finit
 from everypoint.applications.report.scores import MAIN, Mean, Means, Metric, common_protocol, metrics_of, protocol_short
 from everypoint.base.host.progress import duration
 from everypoint.errors import shown, some
+from everypoint.evaluate.protocol import coverage
 
 
 def score_rows(means: Means, metrics: Sequence[Metric] = MAIN) -> list[dict[str, Any]]:
@@ -46,13 +47,11 @@ def shared_protocol(protocols: Sequence[Mapping[str, Any]], mode: str) -> list[s
 def mean_notes(means: Means) -> list[str]:
     """Notes for comparing means: missing values, and presets measured on different videos."""
     notes = []
-    labels = {metric.key: metric.label for metric in MAIN}
     for mode, group in means.items():
         for preset, mean in group.items():
-            count = len(mean.videos)
-            few = ", ".join(f"{labels[key]} over {n}" for key, n in mean.counted.items() if key in labels and n < count)
-            if few:
-                notes.append(f"{preset} ({mode}): some of the {count} videos have no value; mean of {few}.")
+            counted = {metric.label: mean.counted.get(metric.key, 0) for metric in metrics_of([mode])}
+            if partial := coverage(counted, len(mean.videos)):
+                notes.append(f"{preset} ({mode}): {partial}")
         if len({frozenset(mean.videos) for mean in group.values()}) > 1:
             counts = ", ".join(f"{preset} {len(mean.videos)}" for preset, mean in group.items())
             notes.append(f"Presets were measured on different videos ({counts}), so compare them video by video.")
@@ -148,6 +147,8 @@ def _accuracy_tile(
         label += ", partly" if rendered < len(scored) else ""
         label += " on rendered scenes" if rendered > 1 else " on a rendered scene"
     where = f"on “{scored[0]}”" if len(scored) == 1 else f"mean of {len(scored)} videos with ground truth"
+    if (count := group[best].counted["average_jaccard"]) < len(scored):
+        where = f"mean of {count} of the {len(scored)} videos with ground truth"
     if len(runs[best]) > 1:
         where += f", mean of {len(runs[best])} seeds"
     preset = f"highest: preset “{best}”" if len(known) > 1 else f"preset “{best}”"

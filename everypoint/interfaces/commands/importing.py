@@ -159,7 +159,7 @@ def run_evaluation(arguments: argparse.Namespace) -> int:
     """Print the table. A video that fails is explained and left out of the means."""
     from everypoint.base.artifacts import atomic
     from everypoint.config.presets import load_preset
-    from everypoint.evaluate.protocol import mean_over_videos
+    from everypoint.evaluate.protocol import coverage, is_scored, mean_over_videos
     from everypoint.interfaces.commands import checkpoint_scores
 
     def row(video: str, method: str, values: Any) -> None:
@@ -184,7 +184,11 @@ def run_evaluation(arguments: argparse.Namespace) -> int:
             row(file.parent.name, method, values)
     print()
     for method in scores if found else ():
-        row(f"mean of {len(found)}", method, mean_over_videos(video[method] for video in found.values())[0])
+        scored = [video[method] for video in found.values() if is_scored(video[method])]
+        means, counted = mean_over_videos(scored)
+        row(f"mean of {len(scored)}", method, means)
+        if note := coverage({title: counted.get(key, 0) for key, title in checkpoint_scores.COLUMNS.items()}, len(scored)):
+            print(note)
     for titles, figures in checkpoint_scores.PAPERS.items():
         row(*titles, dict(zip(checkpoint_scores.COLUMNS, figures, strict=True)))
     if arguments.json:

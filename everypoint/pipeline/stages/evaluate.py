@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import logging
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +16,8 @@ from everypoint.pipeline.stages.framework.declaration import Stage, Step
 
 VERSION = 2
 
+logger = logging.getLogger(__name__)
+
 
 def run(
     *, tracks: Path, annotations: Path, meta: Path, options: EvaluateOptions, video: str, preset: str, output: Path
@@ -24,7 +27,7 @@ def run(
     from everypoint.data.video.sources.badja import Joints
     from everypoint.evaluate.datasets import evaluate_dataset
     from everypoint.evaluate.joints import evaluate_joints
-    from everypoint.evaluate.protocol import evaluate_tracks
+    from everypoint.evaluate.protocol import evaluate_tracks, is_scored, why_unscored
 
     truth, described = atomic.load_npz(annotations), load_meta(meta.parent)
     labels = {name.removeprefix("labels/"): array for name, array in truth.items() if name.startswith("labels/")}
@@ -43,6 +46,9 @@ def run(
             options.query_stride,
             working_size=described.size,
         )
+    for mode, own in scores["modes"].items():
+        if not is_scored(own):
+            logger.warning("%s", why_unscored(mode, own))
     scores["protocol"] |= {"dataset": str(truth["dataset"])} if "dataset" in truth else {}
     scores |= {"rendered": True} if truth.get("rendered") else {}
     atomic.write_json(output, {"video": video, "preset": preset, **scores})

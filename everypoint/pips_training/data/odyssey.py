@@ -15,7 +15,7 @@ import numpy as np
 
 from everypoint.base.artifacts.atomic import npz_shapes
 from everypoint.config.pips_training import ExportOptions
-from everypoint.data.video.datasets.base import DOWNLOAD_AGAIN
+from everypoint.data.video.datasets.base import DOWNLOAD_AGAIN, numbers_of
 from everypoint.data.video.datasets.point_odyssey import read_labels
 from everypoint.data.video.decoding.images import read_image, to_rgb8
 from everypoint.errors import InputError
@@ -31,6 +31,7 @@ class SequenceFolder(NamedTuple):
 
     path: Path
     count: int  # frames with an image and annotations
+    first: int = 0  # the number in the name of the first image
 
     @property
     def name(self) -> str:
@@ -39,11 +40,11 @@ class SequenceFolder(NamedTuple):
 
     def rgb(self, t: int) -> np.ndarray:
         """Frame ``t``, uint8 [H, W, 3] RGB."""
-        return to_rgb8(self._image(f"rgbs/rgb_{t:05d}.jpg"))
+        return to_rgb8(self._image(f"rgbs/rgb_{self.first + t:05d}.jpg"))
 
     def mask(self, t: int) -> np.ndarray:
         """The instance mask of frame ``t``, uint8 [H, W] or [H, W, 3]. Zero is fog; 16-bit labels are renumbered."""
-        mask = self._image(f"masks/mask_{t:05d}.png")[..., :3]
+        mask = self._image(f"masks/mask_{self.first + t:05d}.png")[..., :3]
         if mask.dtype == np.uint16:
             labels, ranks = np.unique(mask, return_inverse=True)
             mask = np.where(mask == 0, 0, ranks.reshape(mask.shape) % 255 + (labels[0] != 0)).astype(np.uint8)
@@ -70,19 +71,21 @@ def sequence_folders(root: str | Path, split: str) -> list[SequenceFolder]:
             "none of its subfolders has an anno.npz",
             f"name the folder that contains train, val and test; {DOWNLOAD_AGAIN}",
         )
-    return [SequenceFolder(path, _frames(path)) for path in found]
+    return [_sequence(path) for path in found]
 
 
-def _frames(path: Path) -> int:
+def _sequence(path: Path) -> SequenceFolder:
     shape = npz_shapes(path / "anno.npz").get("trajs_2d")
     if shape is None or len(shape) != 3 or shape[2] != 2:
         raise InputError(f"{path / 'anno.npz'} cannot be used", "it has no trajs_2d of shape (T, N, 2)", DOWNLOAD_AGAIN)
-    pictures = len(list((path / "rgbs").glob("rgb_*.jpg")))
+    numbers = numbers_of((path / "rgbs").glob("rgb_*.jpg"))
+    pictures = len(numbers)
     if pictures != shape[0]:
         log.warning(
             "%s has %d images but annotations for %d frames; only the first ones are used", path, pictures, shape[0]
         )
-    return min(shape[0], pictures)
+    is_from_one = numbers == list(range(1, shape[0] + 1))  # as in some copies
+    return SequenceFolder(path, min(shape[0], pictures), int(is_from_one))
 
 
 @functools.lru_cache(maxsize=2)

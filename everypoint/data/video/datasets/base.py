@@ -1,15 +1,17 @@
 """The interface of a data set's reader, and the labels that it returns."""
 
 import logging
+import re
 from abc import ABC, abstractmethod
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import NamedTuple, Self
 
 import numpy as np
 
-from everypoint.errors import InputError, shown
+from everypoint.data.video.paths import image_files
+from everypoint.errors import InputError, shown, some
 
 TRACKS = 256  # per clip, in the protocols of the rendered data sets
 DOWNLOAD_AGAIN = "download the complete data set"
@@ -131,13 +133,19 @@ class Reader(ABC):
         paths = (sequence / name.format(sequence.name) for name in self.label_names)
         return next((path for path in paths if path.exists()), None)
 
-    def scored(self, path: Path, frames: range, size: tuple[int, int]) -> Labels:
-        """The labels that are scored in some frames of a sequence, in raster pixels.
+    def image_numbers(self, path: Path, count: int) -> Sequence[int]:
+        """The numbers of the images to which the ``count`` labelled frames in ``path`` belong."""
+        return range(self.first_image, self.first_image + count)
+
+    def scored(self, path: Path, images: Path, frames: range, size: tuple[int, int]) -> Labels:
+        """The labels that are scored in some frames of a sequence, in raster pixels. Its ``images`` must fit them.
 
         If no track meets the protocol's conditions there are none, since published means omit such a clip. Only a
         clip that is too short for the conditions, as in a trial, gets the tracks that are visible in its first frame.
         """
-        labels = self.read(path, size).in_frames(slice(frames.start, frames.stop, frames.step))
+        labels = self.read(path, size)
+        check_numbering(images, self.image_numbers(path, len(labels.xy)), frames[-1] + 1)
+        labels = labels.in_frames(slice(frames.start, frames.stop, frames.step))
         if not len(labels.xy):
             raise InputError(f"{shown(path)} has no labels from frame {frames.start} on", cure=DOWNLOAD_AGAIN)
         chosen = self.select(labels, size)
@@ -150,6 +158,29 @@ class Reader(ABC):
         if len(chosen.xy) < len(frames):
             logger.warning("the last %d frames have no labels, and are not scored", len(frames) - len(chosen.xy))
         return replace(chosen, xy=chosen.xy + np.float32(0.5 - self.pixel_centre)).padded(len(frames))
+
+
+def numbers_of(files: Iterable[Path]) -> list[int]:
+    """The numbers at the ends of these files' names, in ascending order."""
+    return sorted(int(digits[0]) for file in files if (digits := re.search(r"[0-9]+$", file.stem)))
+
+
+def check_numbering(folder: Path, labelled: Sequence[int], used: int) -> None:
+    """Raise :class:`InputError` unless the first ``used`` images have the numbers of the ``labelled`` frames.
+
+    Images are read in their order, so a gap would shift all later labels. A copy may count in another way if it has
+    exactly one image per labelled frame.
+    """
+    numbers = numbers_of(image_files(folder))
+    if not numbers or (len(numbers) == len(labelled) and len(set(np.diff(numbers))) <= 1):
+        return
+    for found, wanted in zip(numbers[:used], labelled, strict=False):
+        if found > wanted:
+            missing = some(sorted(set(labelled).difference(numbers)), 5)
+            raise InputError(f"{shown(folder)} lacks images: {missing}", "the labels would not fit", DOWNLOAD_AGAIN)
+        if found < wanted:
+            why = f"it has {len(numbers)} images for {len(labelled)} labelled frames, and image {found} has no labels"
+            raise InputError(f"{shown(folder)} does not fit its labels", why, "renumber or remove such images")
 
 
 def evenly(numbers: np.ndarray, count: int = TRACKS) -> np.ndarray:

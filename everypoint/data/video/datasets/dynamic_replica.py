@@ -4,14 +4,15 @@
 [N, 3], whose first columns are x and y, and ``verts_inds_vis`` [N]. The right camera is not scored.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
+from typing import override
 
 import numpy as np
 
 from everypoint.base.artifacts.external.containers import load_arrays
 from everypoint.config.cost import TORCH_MB
-from everypoint.data.video.datasets.base import DOWNLOAD_AGAIN, Labels, Published, Reader, evenly
+from everypoint.data.video.datasets.base import DOWNLOAD_AGAIN, Labels, Published, Reader, evenly, numbers_of
 from everypoint.data.video.paths import image_files, natural_key, places_of
 from everypoint.errors import InputError, shown
 
@@ -61,6 +62,10 @@ class DynamicReplica(Reader):
             xy[t], visible[t] = _frame(file, count)
             visible[t] &= ((xy[t] >= 0) & (xy[t] <= np.subtract(size[::-1], 1))).all(axis=-1)
         return Labels(xy, visible, ~visible, np.ones_like(visible))
+
+    @override
+    def image_numbers(self, path: Path, count: int) -> Sequence[int]:
+        return numbers_of(path.glob("[!.]*.pth"))
 
     def select(self, labels: Labels, size: tuple[int, int]) -> Labels:
         chosen = labels.of_tracks(evenly(np.arange(labels.count))).finite()

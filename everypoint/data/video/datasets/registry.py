@@ -2,22 +2,21 @@
 
 import logging
 import os
-import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from everypoint.config.sections import FramesOptions
-from everypoint.data.video.datasets.base import DOWNLOAD_AGAIN, Labels, Reader
+from everypoint.data.video.datasets.base import Labels, Reader
 from everypoint.data.video.datasets.crohd import CroHD
 from everypoint.data.video.datasets.dynamic_replica import DynamicReplica
 from everypoint.data.video.datasets.ego_points import EgoPoints
 from everypoint.data.video.datasets.kubric import Kubric
 from everypoint.data.video.datasets.point_odyssey import PointOdyssey
-from everypoint.data.video.paths import image_files, listed, natural_key, places_of
+from everypoint.data.video.paths import listed, natural_key
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.listing import UNLISTED, Listing
 from everypoint.data.video.sources.names import Source, names_of
-from everypoint.errors import InputError, shown, some
+from everypoint.errors import shown, some
 
 READERS: dict[str, Reader] = {
     reader.name: reader for reader in (PointOdyssey(), CroHD(), Kubric(), DynamicReplica(), EgoPoints())
@@ -116,13 +115,5 @@ def with_protocol_size(options: FramesOptions, entry: Entry) -> FramesOptions:
 
 
 def scored_labels(reader: Reader, entry: Entry, frames: range, size: tuple[int, int]) -> Labels:
-    """The labels of a clip in some ``frames`` of its sequence; raises :class:`InputError` if images are missing.
-
-    Labels belong to images by their order, so a gap would shift all later ones.
-    """
-    stems = [file.stem for file in image_files(entry.path)][: frames[-1] + 1]
-    first = re.search(r"[0-9]+$", stems[0]) if stems else None
-    missing = f"those before {first[0]}" if first and int(first[0]) > reader.first_image else places_of(stems)[1]
-    if missing:
-        raise InputError(f"{shown(entry.path)} lacks images: {missing}", "the labels would not fit", DOWNLOAD_AGAIN)
-    return reader.scored(entry.annotations or entry.path, frames, size)
+    """The labels of a clip in some ``frames`` of its sequence; raises :class:`InputError` if images are missing."""
+    return reader.scored(entry.annotations or entry.path, entry.path, frames, size)
