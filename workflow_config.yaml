@@ -175,8 +175,9 @@ overlay:
   trail: 12
   # Leave the motion of the camera out of the trails. Null: only in trails.mp4.
   stabilise: null
-  # Longer side of the overlay videos, in pixels.
-  max_side: 960
+  # Longer side of the overlay videos in pixels, at most; the video is read again if the tracked
+  # frames are smaller. Null: the tracked frames, up to 960 px.
+  max_side: null
 
 # Speeds, distances and angles (docs/measure.md).
 measure:
@@ -216,7 +217,7 @@ table:
   baseline: null
   # What tables and figures call each method: {no-colour: w/o colour loss}. CSV files keep the key.
   display_names: {}
-  # Figures of papers, with source and protocol. They are shown only if the run has that protocol.
+  # Figures of papers, with source and protocol. They are shown if the run has that protocol.
   published: []
 
 # The figures of an experiment (docs/experiments.md).

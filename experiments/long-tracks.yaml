@@ -1,6 +1,6 @@
 # The full-size networks of OmniMotion and CaDeX++, trained on long tracks instead of pairwise flows.
 # In short trainings that was far more accurate. It needs a GPU. See docs/experiments.md.
-#   everypoint run videos --config experiments/long-tracks.yaml
+#   everypoint init --experiment long-tracks
 results: results-long-tracks
 variants:
   omnimotion-long-tracks:

@@ -1,5 +1,5 @@
 # OmniMotion's ablations. They share the flows and the full model with omnimotion.yaml. See docs/experiments.md.
-#   everypoint run --config experiments/omnimotion-ablation.yaml
+#   everypoint init --experiment omnimotion-ablation
 dataset: tapvid-davis
 videos: null
 results: results-omnimotion
@@ -29,3 +29,10 @@ table:
         uniform-sampling: [47.8, 61.8, 83.6, 0.88]
         samples-8: [48.1, 63.5, 84.6, 0.75]
         samples-16: [49.7, 65.0, 85.6, 0.84]
+      recipes:
+        full: omnimotion-ablation/full
+        no-flow-loss: omnimotion-ablation/no-flow-loss
+        no-photometric: omnimotion-ablation/no-photometric
+        uniform-sampling: omnimotion-ablation/uniform-sampling
+        samples-8: omnimotion-ablation/samples-8
+        samples-16: omnimotion-ablation/samples-16

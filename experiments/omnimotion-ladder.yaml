@@ -1,6 +1,6 @@
 # From OmniMotion as published to omnimotion-fast, one change per rung. The videos need annotations.
 # Fits are far shorter than the paper's, so that a CPU suffices. benchmarks/RESULTS.md has the table.
-#   everypoint run videos --config experiments/omnimotion-ladder.yaml
+#   everypoint init --experiment omnimotion-ladder
 results: results-ladder
 frames: {max_frames: 12, resize: [256, 256]}
 overlay: {enabled: false}

@@ -1,5 +1,6 @@
 # OmniMotion's table on TAP-Vid-DAVIS at 256x256. Each fit takes hours on a GPU. See docs/experiments.md.
-#   everypoint run --config experiments/omnimotion.yaml
+# docs/methods.md lists how our code differs from the authors'.
+#   everypoint init --experiment omnimotion
 dataset: tapvid-davis
 videos: null
 results: results-omnimotion
@@ -25,3 +26,4 @@ table:
         PIPs: [39.9, 56.0, 81.3, 1.78]
         Deformable Sprites: [20.6, 32.9, 69.7, 2.07]
         OmniMotion: [51.7, 67.5, 85.3, 0.74]
+      recipes: {OmniMotion: omnimotion/full, "RAFT, chained": omnimotion/raft-chained}

@@ -1,6 +1,6 @@
 # Our presets by the papers' protocol, beside the published rows. They need no GPU. See docs/experiments.md.
-#   everypoint run --config experiments/tapvid.yaml
-#   everypoint run --config experiments/tapvid.yaml --dataset tapvid-rgb-stacking --results results-rgb-stacking
+#   everypoint init --experiment tapvid
+#   everypoint init --experiment tapvid --dataset tapvid-rgb-stacking
 dataset: tapvid-davis
 videos: null
 results: results-tapvid
@@ -21,6 +21,7 @@ table:
         TAP-Net: [38.4, 53.4, 81.4, 10.82]
         PIPs: [39.9, 56.0, 81.3, 1.78]
         OmniMotion: [51.7, 67.5, 85.3, 0.74]
+      recipes: {OmniMotion: omnimotion/full, "RAFT, chained": omnimotion/raft-chained}
     - source: Wang et al., ICCV 2023, table 1
       dataset: tapvid-rgb-stacking
       videos: 50
@@ -32,3 +33,4 @@ table:
         TAP-Net: [61.3, 73.7, 91.5, 1.52]
         PIPs: [37.3, 50.6, 89.7, 0.84]
         OmniMotion: [77.5, 87.0, 93.5, 0.13]
+      recipes: {OmniMotion: omnimotion/full, "RAFT, chained": omnimotion/raft-chained}

@@ -1,7 +1,7 @@
 # The five changes that a master's thesis (AliveGorilla on GitHub) makes to OmniMotion, one at a time.
 # Smoothness and the encoding hardly act in the small model, so judge those two with the full-size one.
 # For the full-size model on a GPU, replace omnimotion-fast by omnimotion. See docs/experiments.md.
-#   everypoint run videos --config experiments/thesis.yaml
+#   everypoint init --experiment thesis
 seeds: [0, 1, 2]
 overlay: {enabled: false}
 variants:

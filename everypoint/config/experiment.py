@@ -37,6 +37,11 @@ class PublishedScores(Options):
     size: tuple[PositiveInt, PositiveInt] = Field(description="[height, width] at which they were tracked.")
     query_mode: Literal["first", "strided"] = Field(description="TAP-Vid's queries; strided: every fifth frame.")
     rows: dict[str, tuple[Score, Score, Score, Score]] = Field(description="By name: AJ, delta avg, OA in %; TC in px.")
+    recipes: dict[str, str] = Field(
+        {},
+        description="By row, the ready experiment and variant that repeat it: {OmniMotion: omnimotion/full}. "
+        "The plan and the table tell how your method differs from that.",
+    )
 
 
 class TableOptions(Options):
@@ -53,7 +58,7 @@ class TableOptions(Options):
         description="What tables and figures call each method: {no-colour: w/o colour loss}. CSV files keep the key.",
     )
     published: tuple[PublishedScores, ...] = Field(
-        (), description="Figures of papers, with source and protocol. They are shown only if the run has that protocol."
+        (), description="Figures of papers, with source and protocol. They are shown if the run has that protocol."
     )
 
 

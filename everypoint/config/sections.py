@@ -12,6 +12,7 @@ from everypoint.errors import ConfigError
 
 GRID_SIDE = 32  # points, unless queries.grid is set
 STORED_MB = 500.0  # of frames at working size, above which a video is read in windows
+OVERLAY_PX = 960
 
 
 class FramesOptions(Options):
@@ -180,7 +181,16 @@ class OverlayOptions(Options):
     stabilise: bool | None = Field(
         None, description="Leave the motion of the camera out of the trails. Null: only in trails.mp4."
     )
-    max_side: PositiveInt = Field(960, description="Longer side of the overlay videos, in pixels.")
+    max_side: PositiveInt | None = Field(
+        None,
+        description="Longer side of the overlay videos in pixels, at most; the video is read again if the tracked "
+        f"frames are smaller. Null: the tracked frames, up to {OVERLAY_PX} px.",
+    )
+
+    @property
+    def longest_side(self) -> int:
+        """The limit of the longer side, in pixels."""
+        return self.max_side or OVERLAY_PX
 
 
 class ReportOptions(Options):

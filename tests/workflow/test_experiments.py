@@ -92,7 +92,8 @@ def test_a_ready_experiment_runs(name, benchmark):
     variants = list(READY[name].get("variants") or READY[name]["methods"])
     if name == "omnimotion-ladder":  # the other rungs have the same stages
         variants = ["paper", "surface-losses"]
-    own = {"full": {"optimize": {"steps": 6}, "model": {"losses": {"ramp_steps": 6}}}, "raft-chained": {"flow": DIS}}
+    own = {"full": {"optimize": {"steps": 6}, "model": {"losses": {"ramp_steps": 6}}, "features": None}}
+    own |= {"raft-chained": {"flow": DIS}}
     on_tracks = {key: TINY[key] for key in ("flow", "features", "long_tracks", "optimize")}
     own |= {"omnimotion-long-tracks": on_tracks, "cadex-long-tracks": on_tracks | {"depth": benchmark.cadex["depth"]}}
     own |= {"paper": {"flow": DIS}, "surface-losses": {"long_tracks": TINY["long_tracks"]}}
@@ -105,6 +106,9 @@ def test_a_ready_experiment_runs(name, benchmark):
     rows = [row for row in table_of(benchmark) if row["mode"] == "strided"]
     papers = [paper for paper in papers if paper["dataset"] == "tapvid-davis"]
     assert [row["method"] for row in rows] == variants + [row for paper in papers for row in sorted(paper["rows"])]
+    if name in ("omnimotion", "cadex"):
+        assert "full differs from the published recipe of" in rows[0]["note"]
+        assert "optimize.steps is 6 instead of 2" in (benchmark.results / "report/scores.json").read_text("utf-8")
     assert len({row["temporal_coherence_mean"] for row in rows[: len(variants)]}) == len(variants)
 
 

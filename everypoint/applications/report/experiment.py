@@ -1,6 +1,6 @@
 """Compares the methods of an experiment: means and spreads over seeds, and paired differences over videos."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -32,11 +32,23 @@ class Experiment(NamedTuple):
     figures: Sequence[Sequence[str]] = ()  # the fields of each FigureName
     width_inches: float = COLUMN_INCHES
     strip_frames: int = STRIP_FRAMES
+    recipes: Mapping[str, str] = {}  # by published row whose method runs here: how ours differs, or nothing
+    supervision: Mapping[str, str] = {}  # by method, the name of the correspondences that it learns from
 
     @property
     def figure_names(self) -> list[FigureName]:
         """The figures that are drawn."""
         return [FigureName(*fields) for fields in self.figures]
+
+
+class Protocol(NamedTuple):
+    """How the videos of a run are tracked and scored."""
+
+    dataset: str  # as in Experiment
+    videos: int
+    modes: Collection[str]
+    sizes: Collection[tuple[int, ...]]  # (H, W) of the tracked frames
+    query_strides: Collection[int]
 
 
 class Score(NamedTuple):
@@ -60,6 +72,7 @@ class Row:
     training_seconds: float | None = None
     total_seconds: float | None = None
     source: str = ""
+    recipe_note: str | None = None  # how our method differs from a published row's; None if we run no such method
 
 
 @dataclass(frozen=True)
@@ -129,12 +142,12 @@ def _comparison(videos: Sequence[VideoReport], experiment: Experiment, mode: str
         table.notes.append(f"The training collapsed at some step: {some(collapsed, 5)}.")
     runs = {method: [run for run in own if run in finished] for method, own in experiment.runs.items()}
     table.rows.extend(_rows(table, runs))
-    papers = list(map(PublishedScores.model_validate, experiment.published))
-    for paper in [of for of in papers if of.dataset == experiment.dataset] or papers:
-        if why := _other_protocol(paper, table, experiment.dataset):
+    for paper in papers_of(map(PublishedScores.model_validate, experiment.published), experiment.dataset):
+        if why := why_hidden(paper, _protocol(table, experiment.dataset), experiment.recipes):
             table.notes.append(f"The figures of {paper.source} are not shown: {why}.")
         else:
-            table.rows.extend(_published_rows(paper))
+            table.rows.extend(_published_rows(paper, experiment.recipes))
+            table.notes.extend(filter(None, map(experiment.recipes.get, paper.rows)))
     return table
 
 
@@ -174,23 +187,36 @@ def _mean_time(seconds: Sequence[float]) -> float | None:
     return float(np.mean(seconds)) if seconds and all(seconds) else None
 
 
-def _other_protocol(paper: PublishedScores, table: Comparison, dataset: str) -> str:
-    """How the protocol of a paper differs from that of a table; empty if they are equal."""
-    if (dataset, len(table.videos)) != (paper.dataset, paper.videos):
+def _protocol(table: Comparison, dataset: str) -> Protocol:
+    used = [of.metrics["protocol"] for video in table.videos for of in video.results.values() if of.metrics]
+    sizes, strides = {tuple(of.get("working_size") or ()) for of in used}, {of.get("query_stride") for of in used}
+    return Protocol(dataset, len(table.videos), [table.mode], sizes, strides)
+
+
+def papers_of(published: Iterable[PublishedScores], dataset: str) -> list[PublishedScores]:
+    """The papers' tables on a data set; all of them if there is none."""
+    papers = list(published)
+    return [paper for paper in papers if paper.dataset == dataset] or papers
+
+
+def why_hidden(paper: PublishedScores, ours: Protocol, compared_rows: Container[str]) -> str:
+    """How the protocol of a paper differs from ours; empty if its rows can be shown.
+
+    If we run the method of one of its rows, another frame size is one of the stated differences from its recipe.
+    """
+    if (ours.dataset, ours.videos) != (paper.dataset, paper.videos):
         return f"they cover all {paper.videos} videos of {paper.dataset} in full length"
-    if table.mode != paper.query_mode:
+    if paper.query_mode not in ours.modes:
         return f"their query mode is {paper.query_mode}"
-    stride = EvaluateOptions().query_stride
-    for protocol in (of.metrics["protocol"] for video in table.videos for of in video.results.values() if of.metrics):
-        if tuple(protocol["working_size"] or ()) != paper.size:
-            return f"they were tracked at {paper.size[1]}x{paper.size[0]}"
-        if table.mode == "strided" and protocol["query_stride"] != stride:
-            return f"they have queries every {stride} frames"
+    if set(ours.sizes) != {paper.size} and not any(row in compared_rows for row in paper.rows):
+        return f"they were tracked at {paper.size[1]}x{paper.size[0]}"
+    if paper.query_mode == "strided" and set(ours.query_strides) != {stride := EvaluateOptions().query_stride}:
+        return f"they have queries every {stride} frames"
     return ""
 
 
-def _published_rows(paper: PublishedScores) -> Iterator[Row]:
+def _published_rows(paper: PublishedScores, recipes: Mapping[str, str]) -> Iterator[Row]:
     for name, values in paper.rows.items():
         scores = [Score(value and value / metric.factor) for value, metric in zip(values, OF_PAPERS, strict=True)]
         scores += [Score()] * (len(METRICS) - len(scores))
-        yield Row(name, scores, source=paper.source)
+        yield Row(name, scores, source=paper.source, recipe_note=recipes.get(name))

@@ -57,6 +57,7 @@ def text_table(table: Comparison) -> TextTable:
 
 def _cells(table: Comparison, row: Row, sources: Sequence[str]) -> list[str]:
     name = f"{row.name} ({sources.index(row.source) + 1})" if row.source else table.shown(row.name)
+    name += ", other recipe" * bool(row.recipe_note)
     times = [time_text(seconds) if seconds else NONE for seconds in (row.training_seconds, row.total_seconds)]
     difference = _difference(row.scores[table.leading])
     return [name, *map(_mean, METRICS, row.scores), difference, str(row.seeds or NONE), *times]
@@ -107,7 +108,9 @@ def score_lines(tables: Sequence[Comparison]) -> list[str]:
     lines = []
     for table in (table for table in tables if table.mode and table.videos):
         measured = [row for row in table.rows if not row.source]
-        head, rows, _ = text_table(replace(table, rows=measured, display_names={}))
+        papers = [row for row in table.rows if row.recipe_note is not None]  # of the methods that ran
+        renamed = [replace(row, name=f"{row.name}, published", source="") for row in papers]
+        head, rows, _ = text_table(replace(table, rows=measured + renamed, display_names={}))
         shown = [k for k, heading in enumerate(head) if heading.endswith("↑")]
         title = f"{table.mode}, {len(table.videos)} video{'s' * (len(table.videos) != 1)}"
         cells = [[title, *(head[k].removesuffix(" ↑").replace("δ", "delta") for k in shown)]]
@@ -115,6 +118,7 @@ def score_lines(tables: Sequence[Comparison]) -> list[str]:
         first, *widths = (max(map(len, column)) for column in zip(*cells, strict=True))
         lines += ["  ".join([name.ljust(first), *map(str.rjust, scores, widths)]) for name, *scores in cells]
         lines += [line.replace("δ", "delta") for line in _coverage(table, [of for of in METRICS if of.better > 0])]
+        lines += [row.recipe_note for row in papers if row.recipe_note]
     return lines
 
 

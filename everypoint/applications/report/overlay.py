@@ -159,7 +159,7 @@ class _Scene:
     """The chosen tracks in index coordinates of the output, with their colours and sizes."""
 
     def __init__(self, frames: np.ndarray, tracks: Tracks, options: OverlayOptions) -> None:
-        self.size = overlay_size(*shown_size(frames.shape[1:3], tracks), options.max_side)
+        self.size = overlay_size(*shown_size(frames.shape[1:3], tracks), options.longest_side)
         chosen = tracks.select(choose_points(tracks.queries, options.max_points))
         drawn, points = len(chosen.queries), len(tracks.queries)
         self.note = f"   {drawn} of {points} points" if drawn < points else ""

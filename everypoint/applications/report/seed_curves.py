@@ -46,7 +46,7 @@ def convergence(videos: Sequence[VideoReport], runs: Runs, *, in_seconds: bool =
 
 def held_out_errors(video: VideoReport, runs: Runs) -> tuple[list[Series], str]:
     """The held-out error on one video against the step, and which points it covers: ``moving`` or ``all``."""
-    logs = {run: result.train_rows for run, result in video.results.items()}
+    logs = {run: video.results[run].train_rows for own in runs.values() for run in own if run in video.results}
     moving = all("error_moving" in row for rows in logs.values() for row in rows if "error" in row)
     key, points = ("error_moving", "moving") if moving else ("error", "all")
     curves = {run: _mean([_columns(fit, ("step", key)) for fit in fits_of(rows)]) for run, rows in logs.items()}

@@ -17,7 +17,6 @@ from torch import Tensor, nn
 
 from everypoint.base.artifacts.weights import load_tensors, rename
 from everypoint.base.networks.empty import without_values
-from everypoint.base.networks.raft_encoder import STRIDE as CELL
 from everypoint.base.networks.raft_encoder import (
     ANCHOR,
     encoder_names,
@@ -26,6 +25,7 @@ from everypoint.base.networks.raft_encoder import (
     resize_image,
     to_network_range,
 )
+from everypoint.base.networks.raft_encoder import STRIDE as CELL
 from everypoint.base.networks.reuse import reused
 from everypoint.base.numerics.overlap import through_device
 from everypoint.correspondences.features.base import FeatureBackend

@@ -187,7 +187,9 @@ def run_evaluation(arguments: argparse.Namespace) -> int:
         scored = [video[method] for video in found.values() if is_scored(video[method])]
         means, counted = mean_over_videos(scored)
         row(f"mean of {len(scored)}", method, means)
-        if note := coverage({title: counted.get(key, 0) for key, title in checkpoint_scores.COLUMNS.items()}, len(scored)):
+        if note := coverage(
+            {title: counted.get(key, 0) for key, title in checkpoint_scores.COLUMNS.items()}, len(scored)
+        ):
             print(note)
     for titles, figures in checkpoint_scores.PAPERS.items():
         row(*titles, dict(zip(checkpoint_scores.COLUMNS, figures, strict=True)))

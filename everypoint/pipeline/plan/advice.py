@@ -11,6 +11,7 @@ from everypoint.config.variants import idle_options
 from everypoint.data.video.sizes import MAX_FRAMES, chosen_frames
 from everypoint.errors import some
 from everypoint.pipeline.plan.plan import Plan
+from everypoint.pipeline.plan.recipes import published_notes
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.videos import UNKNOWN
 from everypoint.pipeline.stages.framework.declaration import Step
@@ -50,6 +51,7 @@ def advice(needs: Needs, coming: Coming) -> Iterator[str]:
     plan = needs.plan
     videos = plan.videos.all_parts()
     yield from idle_options(plan.config, plan.runs)
+    yield from published_notes(plan.config, plan.videos, plan.experiment)
     drawn = [video for video, entry in plan.videos.entries.items() if entry.propagate]
     if unused := [v for v in drawn if all(stage != "propagate" for stage, _ in plan.video(v).steps)]:
         yield f"nothing is propagated in {some(unused, 2)}: that needs quick or a motion model."

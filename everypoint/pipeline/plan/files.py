@@ -13,3 +13,8 @@ def workflow_folder() -> Path:
     package = Path(__file__).resolve().parents[2]
     installed = package / "workflow"
     return installed if installed.is_dir() else package.parent
+
+
+def ready_experiments() -> dict[str, Path]:
+    """The files of the experiments that ship with everypoint, by name."""
+    return {path.stem: path for path in sorted(workflow_folder().glob("experiments/*.yaml"))}

@@ -29,6 +29,7 @@ from everypoint.data.video.sources.discover import Entry
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.plan.figures import figure_names, pictured_videos
 from everypoint.pipeline.plan.places import Places
+from everypoint.pipeline.plan.recipes import compare_recipes, protocol_of
 from everypoint.pipeline.plan.videos import Videos
 from everypoint.pipeline.stages.chain import Chain
 from everypoint.pipeline.stages.framework.declaration import Step, all_stages
@@ -271,17 +272,25 @@ class Plan:
         published = self.config.table.depends()["published"]
         name = self.config.table.name or self._default_name(runs, [baseline, published])
         filters = any(preset["matches"] for preset in self.report_presets().values())
+        protocol = protocol_of(self.config, self.videos)
         return Experiment(
             runs,
             baseline,
-            self._whole_dataset(),
+            protocol.dataset,
             published,
             name,
             self.config.table.display_names,
             [list(figure) for figure in figure_names(self.videos, self.runs, filters=filters)],
             self.config.figures.width,
             self.config.figures.frames,
+            compare_recipes(self.config, self.runs, protocol),
+            {method: self._supervision(own[0]) for method, own in runs.items()},
         )._asdict()
+
+    def _supervision(self, name: str) -> str:
+        """The name of the correspondences from which a preset's model learns; empty without a model."""
+        steps = self._own_steps(self.examples[name], name)
+        return next((step.name for step in steps if step.stage.name in ("long_tracks", "matches")), "")
 
     def _default_name(self, methods: Iterable[str], table: Any) -> str:
         """The methods' names, and a digest of all that is compared: options, seeds, videos, frames and protocol."""
@@ -291,17 +300,6 @@ class Plan:
         seeds = [config.seed_of(name, name) for name in videos.entries]
         names = re.sub(r"[^\w.+-]", "_", "+".join(methods), flags=re.ASCII)[:MAX_NAME_LENGTH]
         return f"{names}-{fingerprint_of([runs, clips, seeds, config.evaluate.settings(), table])[:6]}"
-
-    def _whole_dataset(self) -> str:
-        """The name of the data set, if all scored videos are its own and have all their frames; otherwise empty."""
-        for name, entry in self.videos.entries.items():
-            if not entry.is_annotated:
-                continue
-            frames = self.videos.frames_of(name)
-            shortened = frames.start or frames.stride > 1 or frames.max_frames or self.videos.is_split(name)
-            if shortened or entry.kind != "tapvid":
-                return ""
-        return Path(self.config.dataset or "").stem.replace("_", "-")  # tapvid_davis.pkl is the file of tapvid-davis
 
 
 def _logs_of(step: Step) -> list[str]:

@@ -79,10 +79,10 @@ def test_example_c_has_an_exact_tie():
     assert scores["average_jaccard"] == pytest.approx(0.22)
 
 
-@pytest.mark.parametrize("example, expected", [(example_a, 0.0), (example_b, 6.0), (example_c, 13.9)])
+@pytest.mark.parametrize("example, expected", [(example_a, math.nan), (example_b, 6.0), (example_c, 13.9)])
 def test_temporal_coherence_of_the_examples(example, expected):
     _, gt, gt_occluded, pred, _ = example()
-    assert temporal_coherence(gt, gt_occluded, pred) == pytest.approx(expected)
+    assert temporal_coherence(gt, gt_occluded, pred) == pytest.approx(expected, nan_ok=True)
 
 
 # ------------------------------------------------------------------------------------- reference vectors
@@ -108,6 +108,8 @@ def test_reference_vectors():
         _, gt, occluded, pred, pred_occluded = arrays
         expected = vectors[f"{case}/out/temporal_coherence"], vectors[f"{case}/out/temporal_coherence_predvis"]
         found = temporal_coherence(gt, occluded, pred), temporal_coherence(gt, occluded, pred, pred_occluded)
+        slow = slow_coherence(gt, occluded, pred), slow_coherence(gt, occluded, pred, pred_occluded)
+        expected = np.where(np.isnan(slow) & np.equal(expected, 0), np.nan, expected)  # its 0 without a triple
         np.testing.assert_allclose(found, expected, rtol=0, atol=1e-12, equal_nan=True)
 
 
@@ -140,7 +142,7 @@ def test_equals_the_slow_twin_on_random_cases(mode):
         _, gt, occluded, pred, pred_occluded = case
         for hidden in (None, pred_occluded):
             found = temporal_coherence(gt, occluded, pred, hidden)
-            assert found == pytest.approx(slow_coherence(gt, occluded, pred, hidden))
+            assert found == pytest.approx(slow_coherence(gt, occluded, pred, hidden), nan_ok=True)
     assert 10 < nans < 150  # the cases without any scored visible point are among them
 
 
@@ -236,4 +238,4 @@ def test_a_position_that_is_not_finite_is_a_miss():
         pred[0, 1] = bad
         scores = tapvid_metrics(points, gt, occluded, pred, hidden, "first")
         assert values(scores, "pts_within") == [0, 0, 0.5, 0.5, 0.5]
-    assert np.isfinite(temporal_coherence(gt, bits("0000"), pred))
+    assert np.isnan(temporal_coherence(gt, bits("0000"), pred))  # every triple has that position

@@ -45,6 +45,9 @@ def test_reference_vectors():
     for case in cases:
         arrays = (vectors[f"{case}/{name}"][0] for name in ("trajs_e", "trajs_g", "valids"))
         scores = pips_metrics(*arrays, (int(vectors[f"{case}/H"]), int(vectors[f"{case}/W"])))
+        if not vectors[f"{case}/valids"][0, 1:].any():  # the reference scores even this
+            assert np.isnan(list(scores.values())).all()
+            continue
         for name, value in scores.items():
             expected = float(vectors[f"{case}/out/{name.removesuffix('_16') if 'surv' in name else name}"])
             exact = name != "median_l2"
@@ -69,7 +72,7 @@ def slow(pred, gt, valid, size):
         half = len(kept) // 2
         medians.append((kept[half] + kept[-half - 1]) / 2 if kept else np.nan)
     scores["median_l2"] = sum(medians) / tracks
-    return scores
+    return scores if valid[1:].any() else dict.fromkeys(scores, np.nan)
 
 
 def test_equals_a_slow_twin_on_random_cases():
@@ -90,7 +93,7 @@ def test_edges():
     pred, gt = along_x((0, 3, 99))
     nothing_after = np.array([[True], [False], [False]])
     scores = pips_metrics(pred, gt, nothing_after)
-    assert (scores["d_avg"], scores["survival_16"], scores["median_l2"]) == (0, 100, 0)
+    assert np.isnan(list(scores.values())).all()
     assert np.isnan(pips_metrics(pred, gt, np.zeros((3, 1)))["median_l2"])
     assert all(np.isnan(value) for value in pips_metrics(pred[:, :0], gt[:, :0], np.zeros((3, 0))).values())
     lost = pred.copy()

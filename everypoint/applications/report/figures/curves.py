@@ -14,7 +14,7 @@ from everypoint.applications.report.data import VideoReport
 from everypoint.applications.report.experiment import Comparison
 from everypoint.applications.report.figures.style import LETTERS_PER_INCH, NoData, Style, scale_axis, shortened
 
-MAX_VIDEOS = 9  # whose held-out errors are drawn
+MAX_PANELS = 9  # of held-out errors
 MAX_MARKERS = 8  # per curve
 BAND_OPACITY = 0.18
 
@@ -48,15 +48,27 @@ def convergence(videos: Sequence[VideoReport], style: Style, *, in_seconds: bool
 
 
 def training(videos: Sequence[VideoReport], style: Style) -> Figure:
-    """The held-out error of the first videos, with one panel each."""
-    errors = {video.name: seed_curves.held_out_errors(video, style.experiment.runs) for video in videos[:MAX_VIDEOS]}
+    """The held-out error of the first videos, with one panel per video and set of correspondences.
+
+    An error is measured against the correspondences that a model learns from, so only models that share them compare.
+    """
+    groups: dict[str, dict[str, Sequence[str]]] = {}
+    for method, runs in style.experiment.runs.items():
+        if any(run in video.results and video.results[run].train_rows for video in videos for run in runs):
+            groups.setdefault(style.experiment.supervision.get(method, ""), {})[method] = runs
+    errors = {
+        video.name + f", set {number}" * (len(groups) > 1): seed_curves.held_out_errors(video, runs)
+        for video in videos[: max(1, MAX_PANELS // max(1, len(groups)))]
+        for number, runs in enumerate(groups.values(), 1)
+    }
     points = {name: points for name, (series, points) in errors.items() if series}
     if not points:
         raise NoData("No model has finished its training.")
     shared = set(points.values())
     titles = {name: name if len(shared) == 1 else f"{name} ({own})" for name, own in points.items()}
     label = f"error of {shared.pop()} points (px)" if len(shared) == 1 else "held-out error (px)"
-    figure, panels = _panels({titles[name]: errors[name][0] for name in points}, style, "training steps", label)
+    steps = "training steps" + "\nsets are different correspondences: errors do not compare" * (len(groups) > 1)
+    figure, panels = _panels({titles[name]: errors[name][0] for name in points}, style, steps, label)
     for axes, series in panels:
         scale_axis(axes, "x", [line.x[-1] for line in series], ticks=3)
         scale_axis(axes, "y", [y for line in series for y in line.y if y is not None], ticks=4)
@@ -66,7 +78,7 @@ def training(videos: Sequence[VideoReport], style: Style) -> Figure:
 def rejected(videos: Sequence[VideoReport], style: Style) -> Figure:
     """What each check of the filter has rejected."""
     checks = plots.rejected_by_gap(videos, style.experiment.runs, style.slots)
-    if not any(checks.values()):
+    if not checks:
         raise NoData("No filter has recorded what it rejected.")
     figure, panels = _panels(checks, style, "gap (frames)", "rejected (%)")
     for axes, _ in panels:

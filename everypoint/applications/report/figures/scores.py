@@ -24,7 +24,7 @@ ERROR_BARS: dict[str, Any] = {"elinewidth": 0.8, "capsize": 1.5}
 def by_method(table: Comparison, style: Style) -> Figure:
     """One dot per row of the table, with the standard deviation over seeds, and its value at the right."""
     metric, rows = METRICS[table.leading], _scored_rows(table)
-    names = [f"{printable(row.name)} (published)" if row.source else style.name(row.name) for row in rows]
+    names = [_published_name(row) if row.source else style.name(row.name) for row in rows]
     names = [textwrap.fill(name, NAME_LETTERS) for name in names]
     lines = max(name.count("\n") for name in names)
     figure = style.figure(0.42 + (ROW_INCHES + 0.1 * lines) * len(rows))
@@ -90,6 +90,10 @@ def by_video(table: Comparison, style: Style) -> Figure:
     else:
         all_axes[0].set_ylabel("videos, from the best to the worst")
     return figure
+
+
+def _published_name(row: Row) -> str:
+    return f"{printable(row.name)} (published{', other recipe' * bool(row.recipe_note)})"
 
 
 def _scored_rows(table: Comparison) -> list[Row]:

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from everypoint.errors import ConfigError
-from everypoint.pipeline.plan.files import workflow_folder
+from everypoint.pipeline.plan.files import ready_experiments, workflow_folder
 
 CONFIG = Path("workflow_config.yaml")
 SNAKEFILE = Path("Snakefile")
@@ -19,6 +19,7 @@ CHAINS: dict[str, dict[str, Any]] = {  # the keys of each choice of --chain
         "variants": {"omnimotion-cotracker": {"preset": "omnimotion-raft", "source": "cotracker"}},
     },
 }
+PAPERS = ("omnimotion", "cadex")  # presets whose ready experiment of the same name has the recipe of their paper
 THRESHOLDS = {  # the filter's options in each chain, as an example of a change
     "raft": "matches: {cycle_threshold: 2, appearance_threshold: 0.6}",
     "cotracker": "sparse: {cotracker: {cycle_threshold: 2}, appearance_threshold: 0.6}",
@@ -49,23 +50,35 @@ def register(subparsers: Any) -> None:
         help="RAFT or CoTracker, then the filter by cycle consistency and DINOv2, then OmniMotion",
     )
     method.add_argument("--methods", nargs="+", metavar="PRESET", help="other presets (default: quick)")
+    method.add_argument(
+        "--experiment",
+        choices=list(ready_experiments()),
+        metavar="NAME",
+        help="a ready experiment; omnimotion and cadex repeat their papers' tables. One of: %(choices)s",
+    )
     parser.set_defaults(run=init)
 
 
 def init(arguments: argparse.Namespace) -> None:
     """Write those files of a project that the working directory lacks."""
+    import yaml
     from snakemake.common import SNAKEFILE_CHOICES
 
     from everypoint.base.artifacts import atomic
+    from everypoint.config.load import parse_config
 
     snakefile = next((path for path in SNAKEFILE_CHOICES if path.exists()), SNAKEFILE)  # a new one would hide it
     if snakefile.exists() and IMPORT not in snakefile.read_text("utf-8", "replace"):
         what = f"this folder has another Snakefile, {snakefile.as_posix()}"
         raise ConfigError(what, cure="import ours as a module, see docs/experiments.md")
-    if CONFIG.exists() and (arguments.videos or arguments.dataset or arguments.chain or arguments.methods):
-        raise ConfigError(f"this folder has a {CONFIG} already", cure="edit it, or delete it and repeat the command")
-    keys = _keys_of(arguments)
-    files = {CONFIG: _config_text(keys, arguments.chain), snakefile: _snakefile_text(keys["methods"][0])}
+    config = CONFIG
+    if CONFIG.exists() and arguments.experiment:
+        config = Path("experiments", f"{arguments.experiment}.yaml")
+    if config.exists() and (arguments.videos or arguments.dataset or arguments.chain or arguments.methods):
+        raise ConfigError(f"this folder has a {config} already", cure="edit it, or delete it and repeat the command")
+    text = _experiment_text(arguments) if arguments.experiment else _config_text(arguments)
+    methods = parse_config(yaml.safe_load(text), "the command line").methods
+    files = {config: text, snakefile: _snakefile_text(methods[0])}
     for folder in sorted(workflow_folder().glob("profiles/*/")):
         files |= _profile_files(folder, snakefile)
     for path, text in files.items():
@@ -74,7 +87,8 @@ def init(arguments: argparse.Namespace) -> None:
         else:
             atomic.write_text(path, text)
             print(f"wrote {path}")
-    print("Next, `snakemake -n` shows the jobs, and `snakemake` runs them.")
+    command = "snakemake" if config == CONFIG else f"snakemake --configfile {config.as_posix()}"
+    print(f"Next, `{command} -n` shows the jobs, and `{command}` runs them.")
 
 
 def _profile_files(folder: Path, snakefile: Path) -> dict[Path, str]:
@@ -90,29 +104,49 @@ def _profile_files(folder: Path, snakefile: Path) -> dict[Path, str]:
     return {path: re.sub(r"(?m)^rerun-triggers:.*\n", "", file.read_text("utf-8")) for path, file in ours.items()}
 
 
-def _keys_of(arguments: argparse.Namespace) -> dict[str, Any]:
-    """The validated keys of the new configuration."""
-    from everypoint.config.load import parse_config
-
-    keys = CHAINS.get(arguments.chain) or {"methods": arguments.methods or ["quick"]}
+def _source(arguments: argparse.Namespace) -> dict[str, Any]:
+    """The keys that name the videos."""
     if arguments.dataset:
-        keys = {"videos": None, "dataset": arguments.dataset} | keys | _tapvid_protocol(arguments.dataset)
-    else:
-        keys = {"videos": arguments.videos or _default_videos()} | keys
-    parse_config(keys, "the command line")
-    return keys
+        return {"videos": None, "dataset": arguments.dataset}
+    return {"videos": arguments.videos or _default_videos()}
 
 
-def _tapvid_protocol(dataset: str) -> dict[str, Any]:
-    """The papers' frame size, query modes and published scores for one of TAP-Vid's data sets; empty for others."""
+def _experiment_text(arguments: argparse.Namespace) -> str:
+    """A ready experiment with its comments. It runs on the named videos, its own data set, or the project's videos."""
+    from everypoint.config.load import read_yaml
+
+    text = ready_experiments()[arguments.experiment].read_text("utf-8")
+    text = re.sub(r"(?m)^#   everypoint .*\n", "", text)  # the command that has just run
+    is_named = arguments.videos or arguments.dataset
+    if "\ndataset:" in text and not is_named:
+        return text
+    project = {} if is_named or not CONFIG.exists() else read_yaml(CONFIG)
+    source = {key: project[key] for key in ("videos", "dataset") if key in project} or _source(arguments)
+    text = re.sub(r"(?m)^(videos|dataset):.*\n", "", text)
+    return re.sub(r"(?m)^(?!#)", lambda _: "".join(map(_yaml, source.items())), text, count=1)
+
+
+def _tapvid_protocol(dataset: str, methods: list[str]) -> dict[str, Any]:
+    """The papers' frame size, query modes, recipes and scores for one of TAP-Vid's data sets; empty for others."""
     from everypoint.config.load import read_yaml
 
     name = Path(dataset).stem.replace("_", "-")
     if not name.startswith(("tapvid", "robotap")):
         return {}
-    keys = read_yaml(workflow_folder() / "experiments" / "tapvid.yaml")
-    published = [scores for scores in keys["table"]["published"] if scores["dataset"] == name]
-    return {"frames": keys["frames"], "evaluate": keys["evaluate"], "table": {"name": "tapvid", "published": published}}
+    ready = {of: read_yaml(ready_experiments()[of]) for of in ("tapvid", *PAPERS)}
+    tables = ready["tapvid"]["table"]["published"]
+    if any(method.startswith("cadex") for method in methods):
+        tables += ready["cadex"]["table"]["published"]
+    published = [scores for scores in tables if scores["dataset"] == name]
+    is_one_paper = len(methods) == 1 and methods[0] in PAPERS and ready[methods[0]]["dataset"] == name
+    keys = {
+        "frames": ready[methods[0] if is_one_paper else "tapvid"]["frames"],
+        "evaluate": ready["tapvid"]["evaluate"],
+    }
+    for method in (method for method in methods if method in PAPERS):
+        recipe = {key: value for key, value in ready[method]["variants"]["full"].items() if key != "preset"}
+        keys.setdefault("overrides", {})[method] = recipe
+    return keys | {"table": {"name": "tapvid", "published": published}}
 
 
 def _default_videos() -> str:
@@ -123,11 +157,21 @@ def _default_videos() -> str:
     return "." if has_videos and not Path("videos").exists() else "videos"
 
 
-def _config_text(keys: dict[str, Any], chain: str | None) -> str:
+def _yaml(item: tuple[str, Any]) -> str:
+    """One key of a configuration."""
     import yaml
 
+    style = None if isinstance(item[1], dict | list) else False  # None would put a lone scalar into braces
+    return yaml.safe_dump(dict([item]), sort_keys=False, allow_unicode=True, default_flow_style=style, width=120)
+
+
+def _config_text(arguments: argparse.Namespace) -> str:
+    chain = arguments.chain
+    keys = _source(arguments) | (CHAINS.get(chain) or {"methods": arguments.methods or ["quick"]})
+    keys |= _tapvid_protocol(arguments.dataset or "", keys["methods"])
     text = "# `everypoint config reference` lists all keys. A video with NAME.annotations.npz beside it is scored.\n"
-    text += yaml.safe_dump(keys, sort_keys=False, allow_unicode=True, default_flow_style=None, width=120)
+    for item in keys.items():
+        text += "# The recipes behind the papers' rows:\n" * (item[0] == "overrides") + _yaml(item)
     if chain:
         text += "\n# The filter's thresholds, and the length of a fit:\n"
         text += f"# overrides:\n#   {keys['methods'][0]}:\n#     {THRESHOLDS[chain]}\n#     optimize: {{steps: 2600}}\n"

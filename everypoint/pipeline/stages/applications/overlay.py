@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from everypoint.base.artifacts.stored_tracks import load_tracks
-from everypoint.base.artifacts.video import load_meta
+from everypoint.base.artifacts.video import VideoMeta, load_meta
 from everypoint.base.host.threads import together
-from everypoint.config.sections import OverlayOptions
+from everypoint.config.sections import FramesOptions, OverlayOptions
+from everypoint.data.video.sizes import working_size
 from everypoint.data.video.sources.discover import Entry
 from everypoint.pipeline.clip.opening import frames_for
 from everypoint.pipeline.jobs import costs
@@ -33,10 +35,22 @@ def run(
     found, sound, colours = load_tracks(tracks), sound_of(entry, load_meta(meta.parent)), colours_of(entry)
 
     def draw(path: Path, **kind: Any) -> None:
-        images = frames_for(str(meta), frames and str(frames), entry)  # two threads must not share a decoder
+        # Two threads must not share a decoder.
+        images = _larger_frames(entry, load_meta(meta.parent), options.max_side)
+        images = frames_for(str(meta), frames and str(frames), entry) if images is None else images
         draw_overlay(images, found, options, path, colours=colours, **kind)
 
     together(lambda: draw(output, sound=sound), lambda: draw(output.with_name("trails.mp4"), trails=True))
+
+
+def _larger_frames(entry: Entry | None, meta: VideoMeta, max_side: int | None) -> Any:
+    """The frames of the source within ``max_side``; None if the tracked frames have all the pixels that fit."""
+    from everypoint.data.video.lazy import LazyFrames
+
+    height, width = working_size(*meta.original_size, FramesOptions(max_side=max_side))
+    if not (entry and max_side and max(height, width) > max(meta.size)):
+        return None
+    return LazyFrames(entry, replace(meta, height=height, width=width))
 
 
 STAGE = Stage(
@@ -44,6 +58,6 @@ STAGE = Stage(
     per="preset",
     role=Role.PRESENTATION,
     outputs=("overlay.mp4", "trails.mp4"),
-    cost=lambda step: costs.overlay(step.video.size, step.options.max_side, step.video.points),
+    cost=lambda step: costs.overlay(step.video.size, step.options.longest_side, step.video.points),
     imports=("everypoint.applications.report.overlay",),
 )

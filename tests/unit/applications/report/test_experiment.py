@@ -14,7 +14,10 @@ from markupsafe import escape
 
 from everypoint.applications.report.data import Failure, PresetReport, VideoReport
 from everypoint.applications.report.experiment import Experiment, compare, score_of
-from everypoint.applications.report.experiment_tables import as_csv, as_latex, as_markdown, text_table
+from everypoint.applications.report.experiment_tables import as_csv, as_latex, as_markdown, score_lines, text_table
+from everypoint.applications.report.published import mean_table
+from everypoint.applications.report.scores import means_of
+from everypoint.applications.report.table import metrics_csv
 from everypoint.config.sections import ReportOptions
 from everypoint.pipeline.stages.report import write
 from tests.unit.applications.report.made import metrics
@@ -153,3 +156,42 @@ def test_the_headline_and_the_summary_have_the_tables_mean_over_seeds(tmp_path):
         "+-",
         "2.8",
     ]
+
+
+def test_a_mean_counts_only_the_videos_that_have_its_score():
+    def scored(name, **changes):
+        return VideoReport(name, results={"base": PresetReport(metrics(**changes))})
+
+    nothing = dict.fromkeys(metrics()["modes"]["strided"]) | {"queries": 0}
+    videos = [scored("a", value=0.2), scored("sparse", value=0.4, temporal_coherence=None), scored("pond", **nothing)]
+    tables = compare(videos, Experiment({"base": ["base"]}, "base"))
+    assert score_lines(tables)[0].startswith("strided, 2 videos")
+    for text in (as_markdown(tables), as_latex(tables)):
+        assert "Means over 2 videos" in text
+        assert "Of the 2 videos, TC covers 1." in text
+        assert "no score in this query mode: pond" in text
+    (row,) = csv.DictReader(io.StringIO(as_csv(tables)))
+    assert (row["videos"], row["average_jaccard_videos"], row["temporal_coherence_videos"]) == ("2", "2", "1")
+    *_, pond, mean = csv.DictReader(io.StringIO(metrics_csv(videos)))
+    assert (pond["status"], pond["videos"]) == ("no ground truth", "0")
+    assert (mean["videos"], mean["average_jaccard"]) == ("2", "0.3")
+    of_dataset = mean_table("strided", means_of(videos)["strided"], [])
+    assert (of_dataset.rows[0][1], of_dataset.caption) == ("2", "base (strided): Of the 2 videos, TC covers 1.")
+
+
+@pytest.mark.parametrize(("other", "text"), [(0.7834, "\N{MINUS SIGN}0.02"), (0.7836, "0.00"), (0.7846, "+0.1")])
+def test_a_small_difference_keeps_its_sign(other, text):
+    head, rows, _ = text_table(*compare([video("one", 0.7836, other, other)], Experiment(RUNS, "base")))
+    assert rows[1][head.index("ΔAJ")] == text
+
+
+def test_a_published_row_tells_how_our_recipe_differs():
+    note = "base differs from the published recipe of λ é: frames are 64x48 instead of 854x480."
+    experiment = WITH_PAPER._replace(published=[PAPER | {"size": [480, 854]}], recipes={"λ é": note})
+    tables = compare(VIDEOS, experiment)
+    _, rows, caption = text_table(*tables)
+    assert [row[0] for row in rows if "other recipe" in row[0]] == ["λ é (1), other recipe"]
+    assert note in caption
+    assert note in as_csv(tables)
+    *_, published, last = score_lines(tables)
+    assert (published.split("  ")[0], last) == ("λ é, published, other recipe", note)

@@ -144,9 +144,9 @@ def test_half_precision_files_are_read_as_float32(tmp_path):
 @pytest.mark.parametrize(
     ("model", "file", "why"),
     [
-        ("dino-vits8", "dino-vits16", r"pos_embed \(1x197x384 for 1x785x384\) .*set features.model to dino-vits16"),
-        ("dino-vits16", "dino-vits8", r"pos_embed \(1x785x384 for 1x197x384\) .*set features.model to dino-vits8"),
-        ("dino-vits16", "dinov2-vits14", r"unknown blocks.0.ls1.gamma .*\(1x1370x384 for .*set .* to dinov2-vits14,"),
+        ("dino-vits8", "dino-vits16", r"\(384x3x16x16 for 384x3x8x8\).*set features.model to dino-vits16"),
+        ("dino-vits16", "dino-vits8", r"\(384x3x8x8 for 384x3x16x16\).*set features.model to dino-vits8"),
+        ("dino-vits16", "dinov2-vits14", r"unknown blocks.0.ls1.gamma .*\(384x3x14x14 for .*set .* to dinov2-vits14,"),
         ("dinov2-vits14", "dinov2-vits14-reg", r"unknown register_tokens.*set features.model to dinov2-vits14-reg"),
         ("dinov2-vits14-reg", "dinov2-vits14", r"lacks reg_token .*set features.model to dinov2-vits14,"),
     ],

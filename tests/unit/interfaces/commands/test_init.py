@@ -6,7 +6,10 @@ import pytest
 import yaml
 
 from everypoint.__main__ import main
-from everypoint.config.load import parse_config
+from everypoint.config.load import load_config, parse_config
+from everypoint.config.variants import preset_of
+from everypoint.pipeline.plan.files import ready_experiments
+from everypoint.pipeline.plan.recipes import recipe_of
 
 CONFIG = Path("workflow_config.yaml")
 
@@ -53,3 +56,39 @@ def test_a_refusal_writes_nothing(mine, flags, message, capsys):
     assert main(["init", *flags]) == 1
     assert message in capsys.readouterr().err
     assert [path.name for path in Path().iterdir()] == [mine]
+
+
+@pytest.mark.slow_repeats
+@pytest.mark.parametrize("name", ready_experiments())
+def test_a_ready_experiment_becomes_the_configuration(name):
+    assert main(["init", "--experiment", name]) == 0
+    assert load_config(CONFIG) == load_config(ready_experiments()[name])
+    assert CONFIG.read_text("utf-8").startswith("# ")
+
+
+@pytest.mark.parametrize(
+    ("flags", "videos", "dataset"), [(["a: \\1 #c"], "a: \\1 #c", None), (["--dataset", "my.pkl"], None, "my.pkl")]
+)
+def test_an_experiment_runs_on_other_videos(flags, videos, dataset):
+    assert main(["init", *flags, "--experiment", "cadex"]) == 0
+    assert (load_config(CONFIG).videos, load_config(CONFIG).dataset) == (videos, dataset)
+
+
+def test_a_project_gets_an_experiment_beside_its_configuration(capsys):
+    CONFIG.write_text("videos: [clips, more]\n", "utf-8")
+    assert main(["init", "--experiment", "thesis"]) == 0
+    assert CONFIG.read_text("utf-8") == "videos: [clips, more]\n"
+    assert load_config("experiments/thesis.yaml").videos == load_config(CONFIG).videos
+    assert "snakemake --configfile experiments/thesis.yaml" in capsys.readouterr().out
+
+
+@pytest.mark.slow_repeats
+@pytest.mark.parametrize(("methods", "size"), [(["omnimotion", "cadex"], (256, 256)), (["cadex"], (480, 854))])
+def test_the_papers_methods_on_tapvid_get_their_recipes_and_rows(methods, size):
+    assert main(["init", "--dataset", "tapvid-davis", "--methods", *methods]) == 0
+    config = load_config(CONFIG)
+    assert config.frames.resize == size
+    for method in methods:
+        assert preset_of(config, method).depends() == recipe_of(f"{method}/full").depends()
+    rows = {row: scores[0] for paper in config.table.published for row, scores in paper.rows.items()}
+    assert (rows["OmniMotion"], rows["CaDeX++"]) == (51.7, 59.4)

@@ -1,5 +1,6 @@
 """Which clips the folder of a data set has, and which of their labels are known."""
 
+import re
 import shutil
 
 import numpy as np
@@ -137,3 +138,54 @@ def test_a_sequence_without_a_usable_track_has_no_labels_unless_it_is_too_short_
     assert labels_of(root).count == 0
     assert "is not scored" in caplog.text
     assert labels_of(root, range(5)).count == 20
+
+
+def renumber(folder, by):
+    """Shift the numbers at the ends of the names in a folder."""
+    files = {file: file.read_bytes() for file in folder.iterdir()}
+    for file in files:
+        file.unlink()
+    for file, data in files.items():
+        stem = re.sub(r"\d+$", lambda digits: f"{int(digits[0]) + by:0{len(digits[0])}d}", file.stem)
+        file.with_stem(stem).write_bytes(data)
+
+
+@pytest.mark.parametrize("name", ALL)
+def test_a_complete_copy_may_count_in_another_way(name, tmp_path):
+    (entry,) = dataset_clips(WRITERS[name](tmp_path, panning()))
+    expected = labels_of(tmp_path)
+    renumber(entry.path, -1 if READERS[name].first_image else 1)
+    np.testing.assert_equal(vars(labels_of(tmp_path)), vars(expected))
+
+
+@pytest.mark.parametrize("lost", [slice(1), slice(1, None, 2), slice(1, 10)])
+@pytest.mark.parametrize("name", ALL)
+def test_every_reader_notices_lost_images(name, lost, tmp_path):
+    (entry,) = dataset_clips(WRITERS[name](tmp_path, panning()))
+    for file in sorted(entry.path.iterdir())[lost]:
+        file.unlink()
+    with pytest.raises(InputError, match="lacks images"):
+        labels_of(tmp_path, range(3))
+
+
+@pytest.mark.parametrize("name", ["crohd", "egopoints", pytest.param("dynamic-replica", marks=pytest.mark.slow)])
+def test_an_image_before_the_first_label_is_refused(name, tmp_path):
+    (entry,) = dataset_clips(WRITERS[name](tmp_path, panning()))
+    if entry.annotations.is_dir():
+        (entry.annotations / "000000.pth").unlink()
+    else:
+        first = min(entry.path.iterdir())
+        shutil.copy(first, first.with_stem(first.stem[:-1] + "0"))
+    with pytest.raises(InputError, match="image 0 has no labels"):
+        labels_of(tmp_path, range(11))
+
+
+@pytest.mark.slow
+def test_the_training_of_pips_reads_a_copy_that_counts_from_one(tmp_path):
+    from everypoint.pips_training.data.odyssey import sequence_folders
+
+    (before,) = sequence_folders(folders.point_odyssey(tmp_path, panning()), "test")
+    expected = [before.rgb(t) for t in range(12)]
+    renumber(before.path / "rgbs", 1)
+    (after,) = sequence_folders(tmp_path, "test")
+    np.testing.assert_equal([after.rgb(t) for t in range(after.count)], expected)
