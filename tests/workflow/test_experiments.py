@@ -108,7 +108,7 @@ def test_a_ready_experiment_runs(name, benchmark):
     assert [row["method"] for row in rows] == variants + [row for paper in papers for row in sorted(paper["rows"])]
     if name in ("omnimotion", "cadex"):
         assert "full differs from the published recipe of" in rows[0]["note"]
-        assert "optimize.steps is 6 instead of 2" in (benchmark.results / "report/scores.json").read_text("utf-8")
+        assert "optimize.steps is 6 instead of 2" in rows[0]["note"]
     assert len({row["temporal_coherence_mean"] for row in rows[: len(variants)]}) == len(variants)
 
 

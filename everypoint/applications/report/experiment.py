@@ -85,6 +85,13 @@ class Comparison:
     rows: list[Row] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
     display_names: Mapping[str, str] = field(default_factory=dict)
+    unscored: Sequence[str] = ()  # the videos on which no metric can be measured
+
+    @property
+    def unscored_note(self) -> list[str]:
+        """The sentence that names these, if there are any."""
+        sentence = f"Left out, because the labels give no score in query mode {self.mode}: {some(self.unscored, 5)}."
+        return [sentence] if self.unscored else []
 
     def shown(self, method: str) -> str:
         """The name under which readers see a method."""
@@ -128,12 +135,11 @@ def _comparison(videos: Sequence[VideoReport], experiment: Experiment, mode: str
     planned = [run for runs in experiment.runs.values() for run in runs]
     finished = [run for run in planned if any(_has_result(video, run, mode) for video in videos)]
     common = [video for video in videos if finished and all(_has_result(video, run, mode) for run in finished)]
-    table = Comparison(mode, experiment.baseline, common, display_names=experiment.display_names)
+    unscored = [video.name for video in videos if _has_no_labels(video, mode)]
+    table = Comparison(mode, experiment.baseline, common, display_names=experiment.display_names, unscored=unscored)
+    table.notes.extend(table.unscored_note)
     if missing := [run for run in planned if run not in finished]:
         table.notes.append(f"No result: {some(missing, 5)}.")
-    unscored = [video.name for video in videos if _has_no_labels(video, mode)]
-    if unscored:
-        table.notes.append(f"Left out, because the labels give no score in this query mode: {some(unscored, 5)}.")
     names = {*unscored, *(video.name for video in common)}
     if left_out := [video.name for video in videos if video.name not in names]:
         table.notes.append(f"Left out, because not every run has a result there: {some(left_out, 5)}.")

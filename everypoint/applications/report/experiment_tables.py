@@ -118,8 +118,7 @@ def score_lines(tables: Sequence[Comparison]) -> list[str]:
         first, *widths = (max(map(len, column)) for column in zip(*cells, strict=True))
         lines += ["  ".join([name.ljust(first), *map(str.rjust, scores, widths)]) for name, *scores in cells]
         lines += [line.replace("δ", "delta") for line in _coverage(table, [of for of in METRICS if of.better > 0])]
-        lines += [row.recipe_note for row in papers if row.recipe_note]
-    return lines
+    return lines + [sentence for table in tables for sentence in table.unscored_note]
 
 
 def as_csv(tables: Sequence[Comparison]) -> str:

@@ -147,7 +147,7 @@ def _accuracy_tile(
         label += ", partly" if rendered < len(scored) else ""
         label += " on rendered scenes" if rendered > 1 else " on a rendered scene"
     where = f"on “{scored[0]}”" if len(scored) == 1 else f"mean of {len(scored)} videos with ground truth"
-    if (count := group[best].counted["average_jaccard"]) < len(scored):
+    if (count := group[best].counted.get("average_jaccard", len(scored))) < len(scored):
         where = f"mean of {count} of the {len(scored)} videos with ground truth"
     if len(runs[best]) > 1:
         where += f", mean of {len(runs[best])} seeds"

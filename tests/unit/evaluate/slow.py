@@ -50,4 +50,4 @@ def slow_coherence(gt, occluded, pred, pred_occluded=None):
                     for k in (0, 1)
                 ]
                 found.append(math.hypot(*parts))
-    return sum(found) / len(found) if found else 0.0
+    return sum(found) / len(found) if found else math.nan

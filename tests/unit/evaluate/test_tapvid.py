@@ -79,7 +79,7 @@ def test_example_c_has_an_exact_tie():
     assert scores["average_jaccard"] == pytest.approx(0.22)
 
 
-@pytest.mark.parametrize("example, expected", [(example_a, math.nan), (example_b, 6.0), (example_c, 13.9)])
+@pytest.mark.parametrize("example, expected", [(example_a, np.nan), (example_b, 6.0), (example_c, 13.9)])
 def test_temporal_coherence_of_the_examples(example, expected):
     _, gt, gt_occluded, pred, _ = example()
     assert temporal_coherence(gt, gt_occluded, pred) == pytest.approx(expected, nan_ok=True)
@@ -215,9 +215,9 @@ def test_permutation_shift_and_hidden_positions_change_nothing(mode):
         unknown = np.where(occluded[..., None], np.nan, gt)
         np.testing.assert_equal(tapvid_metrics(points, unknown, occluded, pred, hidden, mode), scores)
         coherence = temporal_coherence(gt, occluded, pred)
-        assert temporal_coherence(unknown, occluded, pred) == pytest.approx(coherence)
+        assert temporal_coherence(unknown, occluded, pred) == pytest.approx(coherence, nan_ok=True)
         drift = 3.0 * np.arange(gt.shape[1])[:, None]
-        assert temporal_coherence(gt, occluded, pred + drift) == pytest.approx(coherence, abs=1e-9)
+        assert temporal_coherence(gt, occluded, pred + drift) == pytest.approx(coherence, abs=1e-9, nan_ok=True)
 
 
 @pytest.mark.slow_repeats

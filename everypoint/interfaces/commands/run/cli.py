@@ -176,7 +176,6 @@ def run_estimate(arguments: argparse.Namespace) -> None:
     from everypoint.data.assets.datasets import downloads_allowed
     from everypoint.pipeline.plan.advice import too_many_videos
     from everypoint.pipeline.plan.make import CACHE, make_plan
-    from everypoint.pipeline.plan.recipes import published_notes
     from everypoint.pipeline.plan.resources.estimate import estimate
     from everypoint.pipeline.plan.weights import downloads, every_stage
 
@@ -187,8 +186,7 @@ def run_estimate(arguments: argparse.Namespace) -> None:
         return
     with downloads_allowed(False):
         plan = make_plan(keys, source, CACHE)
-    notes = *published_notes(plan.config, plan.videos, plan.experiment), *too_many_videos(plan)
-    print(*estimate(plan).lines, *notes, *downloads(plan, every_stage(plan)), sep="\n")
+    print(*estimate(plan).lines, *too_many_videos(plan), *downloads(plan, every_stage(plan)), sep="\n")
 
 
 def _estimate_of_shards(keys: dict[str, Any], source: str) -> list[str]:

@@ -18,7 +18,6 @@ from everypoint.pipeline.plan import changes
 from everypoint.pipeline.plan.advice import Coming
 from everypoint.pipeline.plan.display.job_logs import recorded_cause
 from everypoint.pipeline.plan.plan import Plan
-from everypoint.pipeline.plan.recipes import published_notes
 from everypoint.pipeline.plan.resources.estimate import estimate
 from everypoint.pipeline.plan.resources.placement import is_for_a_cluster
 from everypoint.pipeline.plan.rule_names import label_of, rule_of
@@ -126,7 +125,6 @@ class Jobs(logging.Handler):
         """What the run that a dry run stands for will take and download."""
         workflow, plan = self._workflow, self._rules.plan
         lines = estimate(plan, coming(workflow, self._rules), cluster=is_for_a_cluster(workflow)).lines
-        lines = [*lines, *published_notes(plan.config, plan.videos, plan.experiment)]
         return "\n".join(
             ["", *changes_of(workflow, self._rules), *lines, *downloads(plan, stages_to_run(workflow)), ""]
         )

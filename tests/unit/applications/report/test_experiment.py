@@ -166,10 +166,11 @@ def test_a_mean_counts_only_the_videos_that_have_its_score():
     videos = [scored("a", value=0.2), scored("sparse", value=0.4, temporal_coherence=None), scored("pond", **nothing)]
     tables = compare(videos, Experiment({"base": ["base"]}, "base"))
     assert score_lines(tables)[0].startswith("strided, 2 videos")
+    assert score_lines(tables)[-1].endswith("strided: pond.")
     for text in (as_markdown(tables), as_latex(tables)):
         assert "Means over 2 videos" in text
         assert "Of the 2 videos, TC covers 1." in text
-        assert "no score in this query mode: pond" in text
+        assert "no score in query mode strided: pond" in text
     (row,) = csv.DictReader(io.StringIO(as_csv(tables)))
     assert (row["videos"], row["average_jaccard_videos"], row["temporal_coherence_videos"]) == ("2", "2", "1")
     *_, pond, mean = csv.DictReader(io.StringIO(metrics_csv(videos)))
@@ -193,5 +194,4 @@ def test_a_published_row_tells_how_our_recipe_differs():
     assert [row[0] for row in rows if "other recipe" in row[0]] == ["λ é (1), other recipe"]
     assert note in caption
     assert note in as_csv(tables)
-    *_, published, last = score_lines(tables)
-    assert (published.split("  ")[0], last) == ("λ é, published, other recipe", note)
+    assert score_lines(tables)[-1].startswith("λ é, published, other recipe")

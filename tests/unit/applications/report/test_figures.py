@@ -9,7 +9,7 @@ import pytest
 from matplotlib.backends.backend_agg import FigureCanvasAgg
 from matplotlib.colors import to_rgb
 
-from everypoint.applications.report import seed_curves
+from everypoint.applications.report import plots, seed_curves
 from everypoint.applications.report.data import PresetReport, VideoReport
 from everypoint.applications.report.experiment import Experiment, compare
 from everypoint.applications.report.experiment_files import file_names
@@ -184,3 +184,21 @@ def test_every_declared_figure_is_written_and_the_page_shows_these_files(picture
     (folder / "videos/clip/mine.pdf").touch()
     smaller = experiment._replace(figures=CHARTS[:1])
     assert files_after(smaller) == {*file_names(smaller), "videos/clip/mine.pdf"}
+
+
+@pytest.mark.slow
+def test_errors_against_different_correspondences_share_no_axis():
+    video = fitted("clip", a=log(0.2, 0.4), b=log(0.3, 0.5), c=log(20, 40))
+    experiment = Experiment({run: [run] for run in "abc"}, "a", supervision={"a": "raft", "b": "raft", "c": "file"})
+    figure, _ = drawn(FigureName("training"), [video], experiment)
+    assert [(axes.get_title(), len(axes.lines)) for axes in figure.axes] == [("clip, set 1", 2), ("clip, set 2", 1)]
+
+
+def test_a_check_of_the_filter_is_drawn_only_where_it_ran():
+    of_flows = {"1": {"cycle_rejected": 0.1, "kept": 0.9}, "4": {"cycle_rejected": 0.2, "appearance_vetoed": 0.0}}
+    by_gap = {"flows": of_flows, "file": {"1": {"kept": 1.0}}}
+    video = VideoReport("clip", results={run: PresetReport(filter_stats={"by_gap": of}) for run, of in by_gap.items()})
+    found = plots.rejected_by_gap([video], {run: [run] for run in by_gap}, {"flows": 0, "file": 1})
+    lines = {check: [(line.name, line.x, line.y) for line in series] for check, series in found.items()}
+    assert lines == {"Cycle check": [("flows", [1, 4], [10, 20])], "Appearance check": [("flows", [4], [0])]}
+    assert plots.rejected_by_gap([video], {"file": ["file"]}, {"file": 0}) == {}

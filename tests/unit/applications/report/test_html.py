@@ -83,7 +83,7 @@ def _full(folder: Path, name: str = "dog", preset: str = "best") -> VideoReport:
         overlay=folder / "dog/overlay.mp4",
         trails=folder / "dog/trails.mp4",
         tracks=tracks,
-        filter_stats={"by_gap": {"1": {"kept": 0.9}, "2": {"kept": 0.7}}},
+        filter_stats={"by_gap": {"1": {"cycle_rejected": 0.1}, "2": {"cycle_rejected": 0.3}}},
         train_rows=[{"step": step, "loss": 3.0 / (step + 1)} for step in range(20)],
     )
     stages = [StageTime("flow", "raft-123abc", 65.0, 2048.0), StageTime("tracks", preset, 0.2, None)]
@@ -198,7 +198,7 @@ def test_hostile_names_stay_text(tmp_path: Path) -> None:
     scores = metrics(0.5, HOSTILE)
     scores["protocol"] |= {"working_size": [HOSTILE, HOSTILE], "frames": HOSTILE}
     trouble = Failure(HOSTILE, HOSTILE, HOSTILE)
-    filters = {"by_gap": {"1": {"kept": 0.5}}}
+    filters = {"by_gap": {"1": {"cycle_rejected": 0.5}}}
     training = [{"step": 1, "loss": 2.0}, {"step": 2, "loss": 1.0}]
     result = PresetReport(scores, clip, clip, filters, training, trouble, tracks)
     hostile = VideoReport(
@@ -254,7 +254,7 @@ def test_missing_and_nan_values_are_dashes_and_said(tmp_path: Path) -> None:
     page, text = _write(tmp_path, videos)
     assert "60.0" in page.text
     assert "nan" not in re.sub(r"<script.*?</script>", "", text, flags=re.DOTALL).lower()
-    assert "AJ over 2, TC over 2" in page.text
+    assert "Of the 3 videos, AJ covers 2, TC covers 2" in page.text
     assert "1 of 3 videos have no value" in text
 
 
