@@ -145,7 +145,7 @@ def _overlays(layout: Layout, done: pa.Table, options: Mapping[str, Any]) -> dic
     others = (number for number in numbers if number not in lowest)
     sample = heapq.nsmallest(count, others, key=lambda number: hashlib.sha256(names[number].encode()).digest())
     drawing = OverlayOptions.model_validate(options["overlay"])
-    drawing = drawing.model_copy(update={"max_side": min(drawing.max_side, OVERLAY_SIDE_PX)})
+    drawing = drawing.model_copy(update={"max_side": min(drawing.longest_side, OVERLAY_SIDE_PX)})
     return {
         heading: [_overlay(layout, done.slice(number, 1).to_pylist()[0], drawing) for number in chosen]
         for heading, chosen in (("A random sample", sample), ("The least confident clips", lowest))

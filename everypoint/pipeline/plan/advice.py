@@ -51,7 +51,7 @@ def advice(needs: Needs, coming: Coming) -> Iterator[str]:
     plan = needs.plan
     videos = plan.videos.all_parts()
     yield from idle_options(plan.config, plan.runs)
-    yield from published_notes(plan.config, plan.videos, plan.experiment)
+    yield from published_notes(plan.config, plan.videos, plan.runs)
     drawn = [video for video, entry in plan.videos.entries.items() if entry.propagate]
     if unused := [v for v in drawn if all(stage != "propagate" for stage, _ in plan.video(v).steps)]:
         yield f"nothing is propagated in {some(unused, 2)}: that needs quick or a motion model."

@@ -4,7 +4,7 @@ import json
 from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 
-from everypoint.applications.report.experiment import Experiment, Protocol, papers_of, why_hidden
+from everypoint.applications.report.experiment import Protocol, papers_of, why_hidden
 from everypoint.config.effects import changed_options, flat_options
 from everypoint.config.experiment import PublishedScores
 from everypoint.config.load import read_yaml
@@ -62,11 +62,12 @@ def compare_recipes(config: Config, runs: Mapping[str, Run], protocol: Protocol)
     return found
 
 
-def published_notes(config: Config, videos: Videos, experiment: Mapping[str, object] | None) -> Iterator[str]:
+def published_notes(config: Config, videos: Videos, runs: Mapping[str, Run]) -> Iterator[str]:
     """What the table will say about its published rows, so that people know it before the first job."""
-    if not (experiment and config.table.published):
+    if not config.table.published:
         return
-    recipes, protocol = Experiment(**experiment).recipes, protocol_of(config, videos)  # type: ignore[arg-type]
+    protocol = protocol_of(config, videos)
+    recipes = compare_recipes(config, runs, protocol)
     for paper in papers_of(config.table.published, protocol.dataset):
         if why := why_hidden(paper, protocol, recipes):
             yield f"The figures of {paper.source} will not be shown: {why}."
@@ -78,7 +79,7 @@ def _overruled(config: Config) -> Iterator[str]:
     """A recipe wins over ``overrides.all``, so a trial that was meant to be short would take its full time."""
     for name in config.methods:
         section, own = "overrides", flat_options(config.overrides.get(name, {}))
-        paths = flat_options(config.overrides.get("all", {})).keys()
+        paths = set(flat_options(config.overrides.get("all", {})))
         if name in config.variants:
             section, paths, own = "variants", paths - own.keys(), flat_options(config.variants[name].changes)
         if lost := sorted(paths & own.keys()):
@@ -89,7 +90,7 @@ def _kind(preset: Preset) -> tuple[type, type]:
     return type(preset), type(getattr(preset, "model", None))
 
 
-def _of_frames(paper: PublishedScores, sizes: Collection[tuple[int, int]]) -> list[str]:
+def _of_frames(paper: PublishedScores, sizes: Collection[tuple[int, ...]]) -> list[str]:
     others = sorted(f"{width}x{height}" for height, width in sizes if (height, width) != paper.size)
     return [f"frames are {others[0]} instead of {paper.size[1]}x{paper.size[0]}"] if others else []
 

@@ -83,7 +83,7 @@ def _full(folder: Path, name: str = "dog", preset: str = "best") -> VideoReport:
         overlay=folder / "dog/overlay.mp4",
         trails=folder / "dog/trails.mp4",
         tracks=tracks,
-        filter_stats={"by_gap": {"1": {"cycle_rejected": 0.1}, "2": {"cycle_rejected": 0.3}}},
+        filter_stats={"by_gap": {"1": {"cycle_rejected": 0.1}, "2": {"appearance_vetoed": 0.3}}},
         train_rows=[{"step": step, "loss": 3.0 / (step + 1)} for step in range(20)],
     )
     stages = [StageTime("flow", "raft-123abc", 65.0, 2048.0), StageTime("tracks", preset, 0.2, None)]

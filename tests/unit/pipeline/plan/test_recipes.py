@@ -24,7 +24,7 @@ def davis(tmp_path_factory):
 
 def notes_of(name, dataset, **changes):
     plan = make_plan(deep_merge(read_yaml(ready_experiments()[name]), changes | {"dataset": dataset}), "the test")
-    return list(published_notes(plan.config, plan.videos, plan.experiment)), plan.experiment["recipes"]
+    return list(published_notes(plan.config, plan.videos, plan.runs)), plan.experiment["recipes"]
 
 
 @pytest.mark.slow_repeats
