@@ -77,17 +77,20 @@ def flat_options(values: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
 
 
 def _of_inputs(preset: ModelPreset) -> Rules:
+    of_flows = [f"matches.{name}" for name in type(preset.matches).model_fields]
+    if preset.sparse.appearance_threshold == "auto" and preset.sources_threshold is not None:
+        of_flows.remove("matches.appearance_threshold")
     if preset.long_tracks:
         yield ["sparse.mutual", "sparse.xfeat", "sparse.per_pair", "sparse.tracks.gap"], ON_TRACKS
         yield [f"matches.{name}" for name in type(preset.matches).model_fields if name not in THRESHOLDS], ON_TRACKS
         if preset.has_cheap_flow:
-            yield ["matches"], "a cheap flow is not stored, so no filter precedes its long tracks"
+            yield of_flows, "a cheap flow is not stored, so no filter precedes its long tracks"
     if preset.track_sources or not preset.has_cheap_flow:
         yield ["long_tracks.every_frame"], "only the tracks of a cheap flow alone use key frames"
     if not (preset.track_sources if preset.long_tracks else preset.sparse.sources):
         yield ["sparse.per_pair", "sparse.appearance_threshold"], "it uses no source in sparse"
     if not preset.flow:
-        filters = [f"matches.{name}" for name in type(preset.matches).model_fields if name != "depth_mask"]
+        filters = [path for path in of_flows if path != "matches.depth_mask"]
         yield [*filters, "long_tracks.per_frame", "long_tracks.selected"], "flow is null"
     if not preset.chains_with_features:
         yield ["semantic"], "it needs long_tracks, features and a flow"
@@ -103,7 +106,7 @@ def _of_features_and_depth(preset: ModelPreset) -> Rules:
         checks = ["matches.appearance_threshold", "matches.appearance_gap", "matches.chain_appearance"]
         yield [*checks, "sparse.appearance_threshold"], "features is null"
     elif not (preset.feature_maps or reads_features):
-        yield ["features"], "it has neither a flow nor sparse.appearance_threshold"
+        yield ["features"], "it has no flow, and sparse.appearance_threshold is null"
     elif preset.long_tracks and preset.long_tracks.features and not (preset.filter_features or reads_features):
         yield ["features"], "long_tracks.features replaces them, and no filter reads them"
     if not preset.depth:

@@ -201,8 +201,10 @@ class SparseOptions(Options):
     plugin: PluginMatches | None = Field(None, description=PluginMatches.__doc__)
     tracks: TrackFiles | None = Field(None, description=TrackFiles.__doc__)
     per_pair: PositiveInt = Field(1024, description="At most this many matches per source and pair of frames.")
-    appearance_threshold: float | None = Field(
-        None, description="Least cosine similarity of the preset's features at both ends. Null: not checked."
+    appearance_threshold: float | Literal["auto"] | None = Field(
+        "auto",
+        description="Least cosine similarity of the preset's features at both ends. auto: that of the flows, "
+        "`matches.appearance_threshold`. Null: not checked.",
     )
 
     @property

@@ -289,8 +289,16 @@ class ModelPreset(Preset):
         return {} if self.flow is None or (self.long_tracks and self.has_cheap_flow) else {"flow": self.flow}
 
     @property
+    def sources_threshold(self) -> float | None:
+        """The least similarity in the appearance check of its sources in ``sparse``; None if none is checked."""
+        if not (self.features and (self.track_sources if self.long_tracks else self.sparse.sources)):
+            return None
+        own = self.sparse.appearance_threshold
+        return self.matches.appearance_threshold if own == "auto" else own
+
+    @property
     def feature_maps(self) -> FeatureMethod | None:
-        needed = self.flow or self.long_tracks or self.sparse.appearance_threshold is not None
+        needed = self.flow or self.long_tracks or self.sources_threshold is not None
         return self.features if needed else None
 
     @property
@@ -301,8 +309,7 @@ class ModelPreset(Preset):
     @property
     def filter_features(self) -> FeatureMethod | None:
         """The features of the appearance check before its long tracks; None if the filter has no such check."""
-        checks_tracks = self.track_sources and self.sparse.appearance_threshold is not None
-        return self.features if self.long_tracks and (self.stored_flows or checks_tracks) else None
+        return self.features if self.long_tracks and (self.stored_flows or self.sources_threshold is not None) else None
 
     @property
     def has_cheap_flow(self) -> bool:

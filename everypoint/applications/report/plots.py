@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import itertools
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -63,26 +64,19 @@ def delta_by_threshold(metrics: Mapping[str, Mapping[str, Any]], mode: str, slot
 def rejected_by_gap(videos: Sequence[VideoReport], runs: Runs, slots: Slots) -> dict[str, list[Series]]:
     """For each check of the filter, the share of correspondences that it has rejected, by their gap in frames.
 
-    Each method that has a ``filter.json`` gets a line, which is the mean over the videos.
+    A method's line is the mean over the videos. It covers only the checks that ran, and the gaps at which they did.
     """
-    found: dict[str, list[Series]] = {check: [] for check in CHECKS}
-    for method, own in runs.items():
-        results = [video.results[run] for video in videos for run in own if run in video.results]
-        by_gap: dict[int, list[Mapping[str, float]]] = {}
-        for result in results:
+    found: dict[str, list[Series]] = {}
+    for (check, key), (method, own) in itertools.product(CHECKS.items(), runs.items()):
+        by_gap: dict[int, list[float]] = {}
+        for result in (video.results[run] for video in videos for run in own if run in video.results):
             for gap, shares in (result.filter_stats or {}).get("by_gap", {}).items():
-                by_gap.setdefault(int(gap), []).append(_with_cycle_share(shares))
+                if key in shares:
+                    by_gap.setdefault(int(gap), []).append(100 * shares[key])
         if gaps := sorted(by_gap):
-            for check, key in CHECKS.items():
-                means = [100 * fmean(shares.get(key, 0) for shares in by_gap[gap]) for gap in gaps]
-                found[check].append(Series(method, gaps, means, slots[method]))
+            means = [fmean(by_gap[gap]) for gap in gaps]
+            found.setdefault(check, []).append(Series(method, gaps, means, slots[method]))
     return found
-
-
-def _with_cycle_share(shares: Mapping[str, float]) -> Mapping[str, float]:
-    """The filter of the published models notes only what it kept, and what the appearance check rejected."""
-    passed = shares["kept"] + shares.get("appearance_vetoed", 0)
-    return {"cycle_rejected": max(0, 1 - passed), **shares}
 
 
 def filter_charts(videos: Sequence[VideoReport], runs: Runs, slots: Slots) -> Markup:

@@ -21,6 +21,7 @@ from everypoint.correspondences.filter.pixel_masks import pixel_masks
 from everypoint.correspondences.filter.video import MatchVideo
 
 TRACKS_AT_ONCE = 4096
+OUTCOMES = "cycle_rejected", "appearance_vetoed", "kept"  # the shares in filter.json
 
 
 class UncheckedTracks(NamedTuple):
@@ -41,21 +42,29 @@ class Rejections:
     """Counts the correspondences that each check rejects, by their gap in frames."""
 
     def __init__(self) -> None:
-        self._counts: dict[int, np.ndarray] = collections.defaultdict(lambda: np.zeros(3, np.int64))
+        self._counts: dict[int, np.ndarray] = collections.defaultdict(lambda: np.zeros((2, len(OUTCOMES)), np.int64))
 
-    def add(self, gap: int, tried: int, consistent: int, kept: int) -> None:
-        """Count some correspondences, those of them that pass the cycle check, and those that pass both checks."""
-        self._counts[gap] += tried - consistent, consistent - kept, kept
+    def add(self, gap: int, tried: int, *, inconsistent: int | None = None, unlike: int | None = None) -> None:
+        """Count some correspondences, and those that the cycle check and then the appearance check have rejected.
+
+        None stands for a check that did not run.
+        """
+        kept = tried - (inconsistent or 0) - (unlike or 0)
+        for column, count in enumerate((inconsistent, unlike, kept)):
+            if count is not None:
+                self._counts[gap][:, column] += count, tried
 
     def statistics(self) -> dict[str, Any]:
-        """The content of ``filter.json``: shares of the correspondences, by gap and in all."""
+        """The content of ``filter.json``: shares of the correspondences, by gap and in all.
+
+        A check has a share only where it ran, and only of the flows and tracks to which it applies.
+        """
 
         def shares(counts: np.ndarray) -> dict[str, float]:
-            names = "cycle_rejected", "appearance_vetoed", "kept"
-            return dict(zip(names, (counts / max(1, counts.sum())).tolist(), strict=True))
+            return {name: count / tried for name, count, tried in zip(OUTCOMES, *counts.tolist(), strict=True) if tried}
 
         by_gap = {gap: shares(counts) for gap, counts in sorted(self._counts.items()) if counts.any()}
-        return {"by_gap": by_gap, "all": shares(sum(self._counts.values(), np.zeros(3)))}
+        return {"by_gap": by_gap, "all": shares(sum(self._counts.values(), np.zeros((2, len(OUTCOMES)))))}
 
 
 def _pairs(store: FlowStore) -> list[tuple[int, int]]:
@@ -71,7 +80,8 @@ def check_flows(video: MatchVideo, rejections: Rejections) -> np.ndarray:
     with Progress(len(pairs), "filter", unit="pairs") as progress:
         for number, ((i, j), (kept, vetoed)) in enumerate(zip(pairs, pixel_masks(video, pairs), strict=True)):
             bits[number] = np.packbits(kept, bitorder="little")
-            rejections.add(abs(i - j), len(kept), int(np.count_nonzero(kept | vetoed)), int(np.count_nonzero(kept)))
+            unlike = int(np.count_nonzero(vetoed)) if video.checks_appearance(abs(i - j)) else None
+            rejections.add(abs(i - j), len(kept), inconsistent=int(np.count_nonzero(~(kept | vetoed))), unlike=unlike)
             progress.advance()
     return bits
 
@@ -95,26 +105,32 @@ class FlowMasks:
 
 def check_tracks(
     tracks: UncheckedTracks,
-    cycle_threshold: float,
+    cycle_threshold: float | None,
     maps: Callable[[int], FeatureMap] | None,
     appearance_threshold: float | None,
     rejections: Rejections,
 ) -> np.ndarray:
     """Where tracks are visible, return to their queries, and look like them; bool [T, N].
 
-    Rejections count by the distance from the query, rounded up to a power of two.
+    A check without a threshold does not run. Rejections count by the distance from the query, rounded up to a power of
+    two or to the longest gap of the video.
     """
     kept = np.zeros_like(tracks.visible)
     for columns in batches(len(tracks.start), TRACKS_AT_ONCE):
         some = UncheckedTracks._make([*(of[:, columns] for of in tracks[:3]), tracks.start[columns]])
-        kept[:, columns] = consistent = some.visible & (some.cycle_error <= cycle_threshold)
+        passed, rejected = some.visible.copy(), {}
+        if cycle_threshold is not None:
+            rejected["inconsistent"] = passed & ~(some.cycle_error <= cycle_threshold)
+            passed &= ~rejected["inconsistent"]
         if maps is not None and appearance_threshold is not None:
-            kept[:, columns] &= _cosines_with_queries(some, maps) >= appearance_threshold
+            rejected["unlike"] = passed & ~(_cosines_with_queries(some, maps) >= appearance_threshold)
+            passed &= ~rejected["unlike"]
+        kept[:, columns] = passed
         distance = np.abs(np.arange(len(kept))[:, None] - some.start)
         for gap in (2**power for power in range(len(kept).bit_length() + 1)):
             counted = (distance > gap // 2) & (distance <= gap)
-            tried, returned, passed = (int(of[counted].sum()) for of in (some.visible, consistent, kept[:, columns]))
-            rejections.add(gap, tried, returned, passed)
+            counts = {check: int(mask[counted].sum()) for check, mask in rejected.items()}
+            rejections.add(min(gap, len(kept) - 1), int(some.visible[counted].sum()), **counts)
     return kept
 
 

@@ -40,7 +40,7 @@ def pixel_masks(video: MatchVideo, pairs: Sequence[tuple[int, int]]) -> Iterator
 
 def _masks_on_host(video: MatchVideo, pair: tuple[int, int]) -> np.ndarray:
     (i, j), options = pair, video.options
-    maps = [video.map(t) if abs(i - j) >= options.appearance_gap else None for t in pair]
+    maps = [video.map(t) if video.checks_appearance(abs(i - j)) else None for t in pair]
     first, second = (NO_FEATURES if of is None else of.rows.view(*of.shape, -1).numpy() for of in maps)
     forward, backward = (decode_flow(video.store.encoded(*frames)) for frames in ((i, j), (j, i)))
     masks = np.zeros((2, *video.store.size), bool)

@@ -13,6 +13,7 @@ from numpy.typing import ArrayLike
 
 from everypoint.base.artifacts.matches import LONG_RANGE, Matches, MatchRows, to_fixed
 from everypoint.correspondences.filter.appearance import FeatureMap, similarity
+from everypoint.correspondences.filter.checked import Rejections
 from everypoint.geometry import inside_index
 
 BORDER = 1.0  # px; trackers collect points that have left the frame at its border
@@ -105,7 +106,9 @@ def join_tables(tables: Sequence[Matches], size: tuple[int, int], frames: int) -
     return grouped(rows, valid, size, frames)
 
 
-def alike_rows(table: Matches, maps: Callable[[int], FeatureMap], threshold: float) -> np.ndarray:
+def alike_rows(
+    table: Matches, maps: Callable[[int], FeatureMap], threshold: float, rejections: Rejections
+) -> np.ndarray:
     """Which rows of a table have similar features at both ends (cosine above ``threshold``), bool [M]."""
     alike = np.zeros(len(table), bool)
     points = table.xy_i, table.xy_j  # each access decodes the whole table
@@ -114,6 +117,7 @@ def alike_rows(table: Matches, maps: Callable[[int], FeatureMap], threshold: flo
         first, second = maps(i), maps(j)
         ends = [torch.from_numpy(xy[rows]).to(first.rows.device) for xy in points]
         alike[rows] = (similarity(first, ends[0], second, ends[1]) > threshold).cpu().numpy()
+        rejections.add(abs(i - j), len(ends[0]), unlike=int(np.count_nonzero(~alike[rows])))
     return alike
 
 

@@ -14,7 +14,6 @@ from everypoint.base.artifacts.flows import NOT_REPRESENTABLE
 from everypoint.base.artifacts.matches import CYCLE, OCCLUDED, Matches, to_fixed
 from everypoint.base.host.progress import Progress
 from everypoint.base.numerics.transfers import download, upload
-from everypoint.config.matches import MatchOptions
 from everypoint.correspondences.filter.appearance import similarity
 from everypoint.correspondences.filter.chain import chained_pairs
 from everypoint.correspondences.filter.filter import score
@@ -82,7 +81,7 @@ def build_matches(
     if frames is None:
         frames = 1 + max((max(pair) for pair in known), default=0)
     matches = grouped(rows, {pair: of.cycle + of.occluded for pair, of in counts.items()}, store.size, frames)
-    report = statistics(counts, matches, len(known) - len(counts), options)
+    report = statistics(counts, matches, len(known) - len(counts), video)
     return matches, report | {"per_pair": limit, "depth_kept": None if depth_mask is None else float(depth_mask.mean())}
 
 
@@ -159,27 +158,28 @@ def _stored(table: np.ndarray, size: tuple[int, int]) -> PairRows:
 
 
 def statistics(
-    pairs: dict[tuple[int, int], _PairCounts], matches: Matches, unchecked: int, options: MatchOptions
+    pairs: dict[tuple[int, int], _PairCounts], matches: Matches, unchecked: int, video: MatchVideo
 ) -> dict[str, Any]:
     """Statistics of the filter for ``filter.json``: shares of all pixels by gap, counts per pair, rows and options.
 
-    ``kept`` is ``cycle`` + ``occluded``. ``appearance_vetoed`` pixels were cycle-consistent but looked different.
-    ``chained`` is the part of ``cycle`` that comes from the chain.
+    ``kept`` is ``cycle`` + ``occluded``. ``appearance_vetoed`` pixels were cycle-consistent but looked different; it is
+    missing where that check did not run. ``cycle_rejected`` is the rest. ``chained`` is the part of ``cycle`` that comes from the chain.
     """
     pixels = matches.size[0] * matches.size[1]
     by_gap: dict[int, list[_PairCounts]] = {}
     for (i, j), mask in pairs.items():
         by_gap.setdefault(abs(i - j), []).append(mask)
 
-    def shares(masks: list[_PairCounts]) -> dict[str, Any]:
-        fields = {"cycle": "cycle", "occluded": "occluded", "appearance_vetoed": "vetoed", "chained": "chained"}
+    def shares(masks: list[_PairCounts], longest_gap: int) -> dict[str, Any]:
         total = pixels * max(len(masks), 1)
-        share = {key: sum(getattr(mask, field) for mask in masks) / total for key, field in fields.items()}
-        return {"pairs": len(masks), "kept": share["cycle"] + share["occluded"], **share}
+        share = {field: sum(getattr(mask, field) for mask in masks) / total for field in _PairCounts._fields}
+        kept, vetoed = share["cycle"] + share["occluded"], share.pop("vetoed")
+        share |= {"appearance_vetoed": vetoed} if video.checks_appearance(longest_gap) else {}
+        return {"pairs": len(masks), "kept": kept, "cycle_rejected": max(0, 1 - kept - vetoed), **share}
 
     return {
-        "by_gap": {gap: shares(by_gap[gap]) for gap in sorted(by_gap)},
-        "all": shares(list(pairs.values())),
+        "by_gap": {gap: shares(by_gap[gap], gap) for gap in sorted(by_gap)},
+        "all": shares(list(pairs.values()), max(by_gap, default=0)),
         "pairs": [
             {"i": i, "j": j, "cycle": mask.cycle, "occluded": mask.occluded, "vetoed": mask.vetoed, "rows": count}
             for ((i, j), mask), count in zip(pairs.items(), np.diff(matches.offsets).tolist(), strict=True)
@@ -188,5 +188,5 @@ def statistics(
         "rows": len(matches),
         "pixels": pixels,
         "size": list(matches.size),
-        "options": options.model_dump(),
+        "options": video.options.model_dump(),
     }

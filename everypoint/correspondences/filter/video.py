@@ -78,6 +78,10 @@ class MatchVideo:
         pair = PairFlows(abs(i - j), forward, self.flow(j, i), self.map(i), self.map(j))
         return classify(points, flow, pair, self.options, for_score=for_score)
 
+    def checks_appearance(self, gap: int) -> bool:
+        """Whether the flows over so many frames get the appearance check."""
+        return self._maps is not None and gap >= self.options.appearance_gap
+
     def flow(self, i: int, j: int) -> Tensor:
         """The flow of a pair as a field [2, H, W]."""
         return self._cached((i, j), lambda: self.field(np.array(self.store.encoded(i, j))))

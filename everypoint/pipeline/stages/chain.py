@@ -23,6 +23,7 @@ from everypoint.pipeline.jobs.costs import reads_windows
 from everypoint.pipeline.stages.framework.declaration import Input, Role, Step, stage_named
 from everypoint.pipeline.stages.framework.keys import Keys, method_name
 from everypoint.pipeline.stages.framework.video import Video, only
+from everypoint.supervision.sources.match_file import holds_matches
 
 
 class Chain:
@@ -128,6 +129,11 @@ class Chain:
 
     def matches(self, preset: ModelPreset) -> Step:
         """The filtered matches from which the published models learn."""
+        file = self._track_file(preset)
+        if preset.sparse.appearance_threshold == "auto" and file and holds_matches(file):
+            # Converted matches have passed the authors' filter, and their occluded ones would fail ours.
+            unchecked = preset.sparse.model_copy(update={"appearance_threshold": None})
+            preset = preset.model_copy(update={"sparse": unchecked})
         return self._method(
             "matches",
             preset.flow.kind if preset.flow else next(iter(preset.sparse.sources)),
@@ -166,9 +172,12 @@ class Chain:
         return self._step("networks", long_tracks.name, frames=self.frames, options=long_tracks.options)
 
     def _of_source(self, preset: ModelPreset, source: str) -> dict[str, Any]:
-        tracks = preset.sparse.tracks if source == "tracks" else None
-        file = tracks and user_file(tracks.file or "", self._video.parent, self._video.entry, depth=False)
+        file = self._track_file(preset) if source == "tracks" else None
         return {"frames": self.frames, "options": preset, "source": source, "file": file, "seed": self._config.seed}
+
+    def _track_file(self, preset: ModelPreset) -> Path | None:
+        tracks = preset.sparse.tracks
+        return user_file(tracks.file or "", self._video.parent, self._video.entry, depth=False) if tracks else None
 
     # --------------------------------------------------------------------------------- from these to a model
 

@@ -50,8 +50,9 @@ def run(
         tracks, least_cosine = UncheckedTracks(**atomic.load_npz(path)), limits["appearance_threshold"]
         masks[TRACKS.format(number)] = check_tracks(tracks, cycle_threshold, maps, least_cosine, rejections)
     found = rejections.statistics()
-    shares = (100 * found["all"][check] for check in ("cycle_rejected", "appearance_vetoed"))
-    logger.info("the cycle check has rejected %.1f %%, and the appearance check a further %.1f %%", *shares)
+    for check, key in (("cycle", "cycle_rejected"), ("appearance", "appearance_vetoed")):
+        share = found["all"].get(key)
+        logger.info("the %s check %s", check, "did not run" if share is None else f"has rejected {100 * share:.1f} %")
     atomic.write_json(output.with_name("filter.json"), found | {"options": limits})
     atomic.save_npz(output, compressed=True, **masks)
 
@@ -60,8 +61,8 @@ def _thresholds(preset: ModelPreset) -> dict[str, Any]:
     """Those of flows, the cycle threshold of each source of tracks, and their appearance threshold."""
     return {
         "matches": preset.matches.model_dump(include=set(THRESHOLDS)) if preset.stored_flows else {},
-        "cycle_thresholds": [getattr(source, "cycle_threshold", 0.0) for source in preset.track_sources.values()],
-        "appearance_threshold": preset.sparse.appearance_threshold,
+        "cycle_thresholds": [getattr(source, "cycle_threshold", None) for source in preset.track_sources.values()],
+        "appearance_threshold": preset.sources_threshold,
     }
 
 

@@ -33,12 +33,13 @@ def run(
     depth: Path | None = None,
     sparse: Sequence[Path] = (),
 ) -> None:
-    """Write ``matches.npz`` and, as ``filter.json``, what share of the pixels was kept at each gap.
+    """Write ``matches.npz`` and, as ``filter.json``, the shares that each check has rejected at each gap.
 
-    ``flow`` lists the parts of the flows and ``sparse`` the tables of sparse sources; either may be empty. Only the
-    mask of ``depth`` counts.
+    ``flow`` lists the parts of the flows and ``sparse`` the tables of sparse sources; either may be empty. With both,
+    the shares of the sources stand under the key ``sparse``. Only the mask of ``depth`` counts.
     """
     from everypoint.correspondences.features.stored import load_features
+    from everypoint.correspondences.filter.checked import Rejections
     from everypoint.correspondences.filter.rows import alike_rows, chosen_rows, join_tables
     from everypoint.correspondences.filter.table import build_matches
     from everypoint.correspondences.filter.video import MatchVideo, feature_maps
@@ -46,19 +47,20 @@ def run(
     video, place = load_meta(frames.parent), prepare(device, threads)
     maps = load_features(features) if features else None
     tables = [load_matches(path) for path in sparse]
-    taken, threshold = sum(map(len, tables)), options.sparse.appearance_threshold
+    taken, threshold, rejections = sum(map(len, tables)), options.sources_threshold, Rejections()
     if threshold is not None and maps is not None:
-        tables = [chosen_rows(of, alike_rows(of, feature_maps(maps, video.size, place), threshold)) for of in tables]
-    kept: dict[str, Any] = {"options": options.matches.depends() if flow else {}}
+        map_of = feature_maps(maps, video.size, place)
+        tables = [chosen_rows(of, alike_rows(of, map_of, threshold, rejections)) for of in tables]
+    kept: dict[str, Any] = rejections.statistics() | {"options": {}}
     if flow:
         store, rules = FlowStore(list(flow)), options.matches
         store.check_all(threads)
         images = load_frames(frames.parent)
         mask = load_depth(depth)[1] if depth else None
-        dense, kept = build_matches(
+        dense, of_flows = build_matches(
             MatchVideo(store, maps, rules, place, images, mask), seed, frames=video.frames, taken=taken
         )
-        tables = [dense, *tables]
+        tables, kept = [dense, *tables], of_flows | {"sparse": rejections.statistics()}
     sources = ["flow"] * bool(flow) + [without_key(path.parent.name) for path in sparse]
     table = tables[0] if flow and not sparse else join_tables(tables, video.size, video.frames)
     atomic.write_json(

@@ -105,11 +105,13 @@ def test_the_filters_checks_have_bars_for_few_gaps_and_a_line_for_many() -> None
         return [VideoReport("clip", results={"chain": PresetReport(filter_stats=of)}) for of in filters]
 
     runs = {"chain": ["chain"]}
-    few = videos(*({"by_gap": {"2": {"kept": kept, "appearance_vetoed": 0.1}}} for kept in (0.7, 0.5)), {"sources": {}})
+    shares = ({"cycle_rejected": share, "appearance_vetoed": 0.1} for share in (0.2, 0.4))
+    few = videos(*({"by_gap": {"1": {"kept": 1}, "2": of}} for of in shares), {"sources": {}})
     (cycle,), (appearance,) = plots.rejected_by_gap(few, runs, SLOTS).values()
     assert (cycle.x, cycle.y, appearance.y) == ([2], pytest.approx([30]), pytest.approx([10]))
     assert plots.filter_charts(few, runs, SLOTS).count('class="bar series') == 2
-    many = videos({"by_gap": {str(gap): {"kept": 1 / gap} for gap in range(1, 40)}})
+    many = videos({"by_gap": {str(gap): {"cycle_rejected": 1 / gap} for gap in range(1, 40)}})
+    assert list(plots.rejected_by_gap(many, runs, SLOTS)) == ["Cycle check"]  # the other did not run
     points = _points(plots.filter_charts(many, runs, SLOTS).partition("</figure>")[0])
     assert len(points) == 39
     assert points == sorted(points)  # by gap, not by its text

@@ -36,15 +36,32 @@ def test_each_check_rejects_its_own_columns_of_a_flow(tmp_path):
     assert rejections.statistics() == {"by_gap": {4: expected}, "all": expected}
 
 
-@pytest.mark.parametrize(("least_cosine", "vetoed"), [(0.5, 1 / 3), (None, 0)])
-def test_a_track_must_be_visible_return_and_look_like_its_query(least_cosine, vetoed):
+@pytest.mark.parametrize("least_cosine", [0.5, None])
+@pytest.mark.parametrize("most_error", [3, None])
+def test_a_track_must_pass_the_checks_that_run_and_only_these_have_a_share(most_error, least_cosine):
     xy = np.broadcast_to(np.float32([[2, 3], [6, 3], [10, 3], [18, 3]]), (3, 4, 2)).copy()
     visible, error = np.ones((3, 4), bool), np.zeros((3, 4), np.float32)
     visible[2, 0], error[2, 1], rejections = False, 3.5, Rejections()
     maps = feature_maps(features_with_another_thing(3, 2, slice(16, 20)), SIZE)
-    kept = check_tracks(UncheckedTracks(xy, visible, error, np.zeros(4, int)), 3, maps, least_cosine, rejections)
+    kept = check_tracks(
+        UncheckedTracks(xy, visible, error, np.zeros(4, int)), most_error, maps, least_cosine, rejections
+    )
     assert kept[:2].all()
-    assert kept[2].tolist() == [False, False, True, not vetoed]
+    assert kept[2].tolist() == [False, not most_error, True, not least_cosine]
     by_gap = rejections.statistics()["by_gap"]
     assert by_gap[1]["kept"] == 1
-    assert by_gap[2] == pytest.approx({"cycle_rejected": 1 / 3, "appearance_vetoed": vetoed, "kept": 2 / 3 - vetoed})
+    ran = {key: 1 / 3 for key, limit in (("cycle_rejected", most_error), ("appearance_vetoed", least_cosine)) if limit}
+    assert by_gap[2] == pytest.approx(ran | {"kept": 1 - len(ran) / 3})
+
+
+def test_a_source_without_a_check_does_not_dilute_its_share():
+    rejections = Rejections()
+    rejections.add(1, 10, inconsistent=5)
+    rejections.add(1, 30)
+    assert rejections.statistics()["all"] == {"cycle_rejected": 0.5, "kept": 35 / 40}
+
+
+def test_no_gap_is_longer_than_the_video():
+    tracks, rejections = UncheckedTracks.one_way(np.zeros((12, 1, 2)), np.ones((12, 1), bool)), Rejections()
+    check_tracks(tracks, None, None, None, rejections)
+    assert list(rejections.statistics()["by_gap"]) == [1, 2, 4, 8, 11]

@@ -5,6 +5,7 @@ import pytest
 
 from everypoint.base.artifacts.matches import CYCLE, LONG_RANGE, MatchRows, load_matches, save_matches
 from everypoint.config.matches import MatchOptions
+from everypoint.correspondences.filter.checked import Rejections
 from everypoint.correspondences.filter.reservoir import ROW_BYTES, rows_per_pair
 from everypoint.correspondences.filter.rows import alike_rows, chosen_rows, join_tables, table_of
 from everypoint.correspondences.filter.table import build_matches
@@ -129,7 +130,8 @@ def test_rows_of_unlike_ends_are_taken_out():
     features[:, :, 0, 0] = features[:, :, 1, 1] = 1  # left and right half look different
     rows = random_rows()
     table = table_of(rows, SIZE, FRAMES, 1000, 0)
-    keep = alike_rows(table, feature_maps(features, SIZE), 0.9)
+    keep = alike_rows(table, feature_maps(features, SIZE), 0.9, rejections := Rejections())
+    assert rejections.statistics()["all"] == pytest.approx({"appearance_vetoed": 1 - keep.mean(), "kept": keep.mean()})
     left = [table.xy_i[:, 0] < 8, table.xy_j[:, 0] < 8]
     right = [table.xy_i[:, 0] > 21, table.xy_j[:, 0] > 21]
     assert keep[left[0] & left[1]].all()

@@ -99,7 +99,9 @@ def test_statistics_add_up_and_are_json():
     json.dumps(report)
     assert set(report["by_gap"]) == {1, 2, 3}
     assert [report["by_gap"][gap]["pairs"] for gap in (1, 2, 3)] == [6, 4, 2]
-    assert report["by_gap"][3]["appearance_vetoed"] > 0 == report["by_gap"][2]["appearance_vetoed"]
+    assert report["by_gap"][3]["appearance_vetoed"] > 0
+    assert "appearance_vetoed" not in report["by_gap"][2]  # below appearance_gap
+    assert sum(report["all"][key] for key in ("kept", "cycle_rejected", "appearance_vetoed")) == pytest.approx(1)
     assert report["by_gap"][1]["occluded"] > 0 == report["by_gap"][3]["occluded"]
     for gap, share in report["by_gap"].items():
         members = [p for p, (i, j) in enumerate(matches.pairs) if abs(i - j) == gap]
@@ -181,9 +183,9 @@ def test_the_order_of_the_shards_does_not_matter(tmp_path):
     assert equal(*tables)
 
 
-def test_without_features_nothing_is_vetoed():
+def test_without_features_the_appearance_check_has_no_share():
     _, report = build_matches(MatchVideo(random_world(), None, MatchOptions()), 0)
-    assert report["all"]["appearance_vetoed"] == 0
+    assert "appearance_vetoed" not in report["all"]
 
 
 @pytest.mark.parametrize("frames", [None, 7])
