@@ -22,14 +22,13 @@ from pathlib import Path
 from typing import NamedTuple
 
 import numpy as np
-import torch
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.matches import CYCLE, OCCLUDED, Matches, MatchRows, save_matches, to_fixed
 from everypoint.base.host import system
 from everypoint.base.host.progress import Progress
 from everypoint.config.matches import MatchOptions
-from everypoint.correspondences.filter.reservoir import count_weights, draw, rows_per_pair, shuffled
+from everypoint.correspondences.filter.reservoir import count_weights, draw, integer_weights, rows_per_pair, shuffled
 from everypoint.correspondences.filter.rows import PairRows, grouped, join_tables, long_range_rows, table_of
 from everypoint.data.video.decoding.images import read_image
 from everypoint.data.video.paths import bytes_of, image_files, natural_key, shown
@@ -144,7 +143,7 @@ def _dense(pairs: dict[tuple[int, int], _Pair], size: tuple[int, int], frames: i
             for j, kind in zip(others, classes, strict=True):
                 landing = pixels + _flow(pairs[i, j].flow, size)
                 valid = np.flatnonzero((kind > 0) & inside_index(landing, *size))
-                weights = torch.from_numpy(count_weights(counts[valid]))
+                weights = integer_weights(count_weights(counts[valid]))
                 chosen = valid[draw(weights, shuffled(len(valid), 0), limit, 0, (i, j)).numpy()]
                 ends = (to_fixed(xy[chosen], size) for xy in (pixels, landing))
                 rows[i, j] = [PairRows(*ends, kind[chosen], np.ones(len(chosen), np.float16))]

@@ -43,15 +43,15 @@ def count_weights(counts: np.ndarray) -> np.ndarray:
     return 1 / np.sqrt(counts.astype(np.float64) + 1)
 
 
+def integer_weights(weights: np.ndarray, device: torch.device | str = "cpu") -> Tensor:
+    """Weights [n] as the integers that :func:`draw` takes, because their sums are equal on all devices."""
+    return upload((weights * WEIGHT_STEPS).astype(np.int64), device)
+
+
 def total_and_least(weights: Tensor) -> Tensor:
-    """The sum of weights [n] and the smallest positive one, as the integers [2] that :func:`draw` needs on the host."""
-    whole = _whole(weights)
-    total = whole.sum()
-    return torch.stack([total, torch.where(whole > 0, whole, total).min() if len(whole) else total])
-
-
-def _whole(weights: Tensor) -> Tensor:
-    return (weights * WEIGHT_STEPS).long()  # sums of integers are equal on all devices
+    """The sum of integer weights [n] and the smallest positive one, [2], which :func:`draw` needs on the host."""
+    total = weights.sum()
+    return torch.stack([total, torch.where(weights > 0, weights, total).min() if len(weights) else total])
 
 
 def draw(
@@ -62,7 +62,7 @@ def draw(
     The result depends only on the arguments, so the order of pairs does not matter.
 
     Args:
-        weights: [n], the weight of each pixel, 0 unless it is valid. The work is done on their device.
+        weights: [n], the :func:`integer_weights` of the pixels, 0 unless valid. The work is done on their device.
         order: of :func:`shuffled`.
         limit: largest number of rows K.
         seed: seed of the run.
@@ -73,14 +73,14 @@ def draw(
         int64 [M], indices into ``weights`` in random order, so that the first rows are a smaller sample. An index is
         repeated only if its pixel has more than 1 / M of the total weight.
     """
-    whole, (total, least) = _whole(weights), known or total_and_least(weights).tolist()
+    total, least = known or total_and_least(weights).tolist()
     if not total:
-        return whole[:0]
+        return weights[:0]
     rows = min(limit, -(-total // least))
     random = np.random.default_rng([seed, *pair])
     order = _in_steps(order, random)
     marks = ((random.permutation(rows) + random.random()) * (total / rows)).astype(np.int64).clip(max=total - 1)
-    chosen = torch.searchsorted(whole[order].cumsum(0), upload(marks, weights.device), right=True)
+    chosen = torch.searchsorted(weights[order].cumsum(0), upload(marks, weights.device), right=True)
     return order[chosen]
 
 

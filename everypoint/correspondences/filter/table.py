@@ -13,11 +13,18 @@ from torch import Tensor
 from everypoint.base.artifacts.flows import NOT_REPRESENTABLE
 from everypoint.base.artifacts.matches import CYCLE, OCCLUDED, Matches, to_fixed
 from everypoint.base.host.progress import Progress
-from everypoint.base.numerics.transfers import download, upload
+from everypoint.base.numerics.transfers import download
 from everypoint.correspondences.filter.appearance import similarity
 from everypoint.correspondences.filter.chain import chained_pairs
 from everypoint.correspondences.filter.filter import score
-from everypoint.correspondences.filter.reservoir import count_weights, draw, rows_per_pair, shuffled, total_and_least
+from everypoint.correspondences.filter.reservoir import (
+    count_weights,
+    draw,
+    integer_weights,
+    rows_per_pair,
+    shuffled,
+    total_and_least,
+)
 from everypoint.correspondences.filter.rows import PairRows, grouped
 from everypoint.correspondences.filter.video import MatchVideo
 from everypoint.correspondences.flow.on_device import decoded, encoded
@@ -99,7 +106,7 @@ def _source_rows(
     for mask in masks.values():
         uses += mask.valid
     by_uses = count_weights(np.arange(len(targets) + 1))  # as OmniMotion: pixels that few pairs have come first
-    weights = upload(by_uses.astype(np.float32), order.device)[uses]
+    weights = integer_weights(by_uses.astype(np.float32), order.device)[uses]
     per_pair = [torch.cat([total_and_least(weights * masks[j].valid), masks[j].counts]) for j in targets]
     counts, tables = [], []
     for j, (total, least, *classes) in zip(targets, torch.stack(per_pair).tolist(), strict=True):
@@ -163,7 +170,8 @@ def statistics(
     """Statistics of the filter for ``filter.json``: shares of all pixels by gap, counts per pair, rows and options.
 
     ``kept`` is ``cycle`` + ``occluded``. ``appearance_vetoed`` pixels were cycle-consistent but looked different; it is
-    missing where that check did not run. ``cycle_rejected`` is the rest. ``chained`` is the part of ``cycle`` that comes from the chain.
+    missing where that check did not run. ``cycle_rejected`` is the rest. ``chained`` is the part of ``cycle``
+    that comes from the chain.
     """
     pixels = matches.size[0] * matches.size[1]
     by_gap: dict[int, list[_PairCounts]] = {}

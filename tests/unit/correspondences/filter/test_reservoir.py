@@ -19,7 +19,8 @@ WEIGHTS = {
 
 
 def draw(weights, limit, seed, pair):
-    return reservoir.draw(torch.from_numpy(weights), reservoir.shuffled(len(weights), seed), limit, seed, pair).numpy()
+    order = reservoir.shuffled(len(weights), seed)
+    return reservoir.draw(reservoir.integer_weights(weights), order, limit, seed, pair).numpy()
 
 
 def one_row_each(weights: np.ndarray, limit: int) -> np.ndarray:
