@@ -4,6 +4,10 @@ A bijection can only move two surfaces apart if they lie at different depths, an
 itself. So each track starts the nearer, the faster it moves against the camera. That order is wrong where something
 slow stands in front of something fast. Tracks are therefore grouped by their motion, and a group that clearly occludes
 faster ones goes to the very front, where its depth is no other surface's.
+
+A track that is merely lost also votes, for whatever is seen nearest to it. That is mostly the background, so a group
+needs votes in proportion to its area. Of a group that has too few, only the places where they gather go to the front,
+such as a pole that stands as still as the wall behind it.
 """
 
 import cv2
@@ -20,6 +24,9 @@ FRONT = -0.8  # depth of slow things that occlude faster ones
 LEAST_SPEED = 1.0  # px per frame; smaller differences may be noise
 ALIKE = 0.5  # share of the usual speed by which the motions of one surface differ
 CLEARLY, LEAST_VOTES = 2.0, 0.05  # an occluder has this many times the votes against it, and this share of all
+GROUP_VOTES = 0.12  # net votes per track that would cover a group's area, if tracks were spread evenly
+LOCAL_VOTES, NEIGHBOURS = 0.5, 8  # net votes per track, among so many neighbours
+EVERY_FRAMES, GRID_PX = 4, 16  # between the samples of areas and neighbours
 CELL = 6  # px of the maps, which cannot be finer than the tracks
 
 
@@ -39,8 +46,13 @@ def track_depths(tracks: LongTracks, camera: np.ndarray) -> np.ndarray:
     hidden, occluder = _occlusions(tracks)
     votes = member[occluder].T @ member[hidden]  # [G, G]: the row's group occludes the column's
     middle = depth @ member / np.maximum(member.sum(0), 1e-6)
-    forward = _in_front(middle, votes, apart < ALIKE * scale)
-    depth = np.where(member @ forward > 0.5, FRONT + depth / 3, depth)
+    alike = apart < ALIKE * scale
+    net = _net_votes(middle, votes, alike)
+    occludes = net > LEAST_VOTES * ((votes * ~alike).sum() + 100)
+    whole = occludes & (net > GROUP_VOTES * len(depth) * (alike @ (_areas(tracks) @ member)))
+    own = np.bincount(occluder, minlength=len(depth)) - CLEARLY * np.bincount(hidden, minlength=len(depth))
+    forward = (member @ whole > 0.5) | (_local_means(tracks, own, member @ occludes > 0.5) > LOCAL_VOTES)
+    depth = np.where(forward, FRONT + depth / 3, depth)
     near, far = np.percentile(depth, (0.5, 99.5))
     return np.clip((depth - (near + far) / 2) * (SPREAD / max(far - near, RANGE)), -1, 1)
 
@@ -94,12 +106,31 @@ def _occlusions(tracks: LongTracks) -> tuple[np.ndarray, np.ndarray]:
     return hidden, occluder
 
 
-def _in_front(depth: np.ndarray, votes: np.ndarray, alike: np.ndarray) -> np.ndarray:
-    """Which groups [G] occlude what is nearer so far, and are seldom occluded. ``alike`` ones go together."""
+def _net_votes(depth: np.ndarray, votes: np.ndarray, alike: np.ndarray) -> np.ndarray:
+    """The votes [G] that groups occlude what is nearer so far, minus those against. ``alike`` ones go together."""
     votes = votes * ~alike
     wrongly, hidden = (votes * (depth[:, None] > depth)).sum(1), (votes * (depth[:, None] < depth)).sum(0)
-    wrongly, hidden = alike @ wrongly, alike @ hidden
-    return wrongly > CLEARLY * hidden + LEAST_VOTES * (votes.sum() + 100)
+    return alike @ (wrongly - CLEARLY * hidden)
+
+
+def _areas(tracks: LongTracks) -> np.ndarray:
+    """The share [N] of the video's pixels to which each track is the nearest visible one."""
+    grid, counts = np.mgrid[: tracks.size[1] : GRID_PX, : tracks.size[0] : GRID_PX].T, np.zeros(len(tracks.xy))
+    for rows, xy in map(tracks.shown, range(0, tracks.frames, EVERY_FRAMES)):
+        if len(rows):
+            np.add.at(counts, rows[cKDTree(xy).query(grid)[1]], 1)
+    return counts / max(counts.sum(), 1)
+
+
+def _local_means(tracks: LongTracks, values: np.ndarray, among: np.ndarray) -> np.ndarray:
+    """The mean of ``values`` [N] over each track's neighbours. Only the tracks ``among`` [N] count; others get 0."""
+    total, counts = np.zeros((2, len(values)))
+    for rows, xy in map(tracks.shown, range(0, tracks.frames, EVERY_FRAMES)):
+        rows, xy = rows[among[rows]], xy[among[rows]]
+        if len(rows) >= NEIGHBOURS:
+            total[rows] += values[rows[cKDTree(xy).query(xy, NEIGHBOURS)[1]]].mean(1)
+            counts[rows] += 1
+    return total / np.maximum(counts, 1)
 
 
 def depth_maps(tracks: LongTracks, depths: np.ndarray) -> np.ndarray:

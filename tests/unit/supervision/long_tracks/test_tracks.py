@@ -26,6 +26,7 @@ from tests.unit.supervision.long_tracks import made
 from tests.unit.supervision.long_tracks.made import BACKGROUND, FRAMES, SIZE, SQUARE, exact_tracks
 from tests.unit.trackers.worlds import constant_store
 
+WALL = (*BACKGROUND[:4], 0.0, 0.0)
 FLOW = Dis(quality="lean", gaps=(1, 2))
 
 
@@ -137,6 +138,22 @@ def test_the_camera_is_the_background_although_most_tracks_lie_on_the_square():
     np.testing.assert_allclose(camera[:, :2, 2], np.outer(FRAMES // 2 - np.arange(FRAMES), BACKGROUND[4:]), atol=0.01)
 
 
+def first_depths(tracks, layers):
+    """The median first depth of each layer in frame 5, at the height of the square."""
+    depth = depth_maps(tracks, track_depths(tracks, camera_of(tracks)))[5]
+    rows, columns = np.indices(depth.shape) + 0.5
+    xy = np.stack([columns * SIZE[1] / depth.shape[1], rows * SIZE[0] / depth.shape[0]], -1)
+    layer = np.where((xy[..., 1] > 18) & (xy[..., 1] < 44), made.shown(xy, 5, layers), -1)
+    return [np.median(depth[layer == k]) for k in range(len(layers))]
+
+
+def before_a_plain_wall(layers):
+    """Exact tracks, except those of the first layer that get occluded: on a plain wall, flows drag these along."""
+    tracks, layer = exact_tracks(layers), made.truth(made.random_queries(2500), layers)[2]
+    kept = (layer > 0) | tracks.visible.all(1) | (np.arange(2500) % 20 == 0)
+    return replace(tracks, xy=tracks.xy[kept], visible=tracks.visible[kept], first=tracks.first[kept]), layer[kept]
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "layers",
@@ -144,11 +161,19 @@ def test_the_camera_is_the_background_although_most_tracks_lie_on_the_square():
     ids=["fast in front", "slow pole before a fast thing"],
 )
 def test_the_first_depth_has_the_order_of_the_layers(layers):
-    tracks = exact_tracks(layers)
-    depth = depth_maps(tracks, track_depths(tracks, camera_of(tracks)))[5]
-    rows, columns = np.indices(depth.shape) + 0.5
-    layer = made.shown(np.stack([columns * SIZE[1] / depth.shape[1], rows * SIZE[0] / depth.shape[0]], -1), 5, layers)
-    assert (np.diff([np.median(depth[layer == k]) for k in range(len(layers))]) < -0.3).all()
+    assert (np.diff(first_depths(exact_tracks(layers), layers)) < -0.3).all()
+
+
+def test_a_subject_whose_limb_is_lost_stays_in_front_of_its_background():
+    tracks, layer = before_a_plain_wall((WALL, SQUARE))
+    tracks.visible[(layer == 1) & (tracks.xy[:, 0, 1] < 28), 7:] = False
+    wall, square = first_depths(tracks, (WALL, SQUARE))
+    assert square < wall - 0.3
+
+
+def test_a_still_pole_goes_in_front_of_the_subject_without_the_wall_behind_both():
+    layers = WALL, (14, 18, 40, 26, 2.0, 0.0), (54, -99, 10, 999, 0.0, 0.0)
+    assert (np.diff(first_depths(before_a_plain_wall(layers)[0], layers)) < -0.3).all()
 
 
 def test_whole_tracks_are_cut_into_windows():
