@@ -19,9 +19,9 @@ methods: [quick]
 # Device of networks and optimisers. auto: a GPU if there is one, but on a cluster only for the jobs
 # that would keep it busy.
 device: auto
-# Seed of every random draw, except those of long tracks.
+# Seed of every random draw.
 seed: 0
-# Fit every motion model with each of these seeds, to the same matches. null: once, with seed.
+# Fit every motion model with each of these seeds. null: once, with seed.
 seeds: null
 # Folder of downloaded weights and clips. null: $EVERYPOINT_ASSETS or your cache folder.
 assets: null

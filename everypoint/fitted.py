@@ -177,7 +177,7 @@ def fit(
         plugins: functions and classes under the names that ``options`` uses; see docs/change-omnimotion.md.
         folder: keeps what the stages make, so that an interrupted fit continues. None: a temporary one.
         store: a store of results, as the option of that name. A model that a run has put there is not fitted again.
-        seed: of all random draws but those of the long tracks, which have the option ``long_tracks.seed``. Default: 0.
+        seed: of all random draws, also those of the long tracks unless ``long_tracks.seed`` is set. Default: 0.
         objects: of :func:`everypoint.segment`. The fast models start with each as a layer of their depth.
         fps: frames per second of an array.
         frames: which frames are used and at what size, as in :func:`everypoint.open_clip`.

@@ -2,8 +2,9 @@
 
     python benchmarks/accuracy/seeds.py [--presets cadex-fast] [--clips judo hammer-0] [--seeds 5]
 
-It prints the AJ of each seed on whole DAVIS clips and simulated robots. All seeds and presets share the long
-tracks. All 48 fits take about an hour of one core. They stay in benchmarks/out/seeds, so a stopped run resumes.
+It prints the AJ of each seed on whole DAVIS clips and simulated robots. Each seed has its own long tracks,
+which the presets share. All 48 fits take over an hour of one core. They stay in benchmarks/out/seeds, so a stopped run
+resumes.
 """
 
 import argparse

@@ -65,9 +65,9 @@ class Config(Options):
         description="Device of networks and optimisers. auto: a GPU if there is one, but on a cluster only for the "
         "jobs that would keep it busy.",
     )
-    seed: Seed = Field(0, description="Seed of every random draw, except those of long tracks.")
+    seed: Seed = Field(0, description="Seed of every random draw.")
     seeds: Distinct[Seed] | None = Field(
-        None, description="Fit every motion model with each of these seeds, to the same matches. null: once, with seed."
+        None, description="Fit every motion model with each of these seeds. null: once, with seed."
     )
     assets: UserPath | None = Field(
         None, description="Folder of downloaded weights and clips. null: $EVERYPOINT_ASSETS or your cache folder."

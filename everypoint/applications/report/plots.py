@@ -64,7 +64,7 @@ def delta_by_threshold(metrics: Mapping[str, Mapping[str, Any]], mode: str, slot
 def rejected_by_gap(videos: Sequence[VideoReport], runs: Runs, slots: Slots) -> dict[str, list[Series]]:
     """For each check of the filter, the share of correspondences that it has rejected, by their gap in frames.
 
-    A method's line is the mean over the videos. It covers only the checks that ran, and the gaps at which they did.
+    A line is the mean over a method's videos. It has only the gaps at which the check ran, as ``filter.json`` tells.
     """
     found: dict[str, list[Series]] = {}
     for (check, key), (method, own) in itertools.product(CHECKS.items(), runs.items()):
@@ -74,8 +74,9 @@ def rejected_by_gap(videos: Sequence[VideoReport], runs: Runs, slots: Slots) -> 
                 if key in shares:
                     by_gap.setdefault(int(gap), []).append(100 * shares[key])
         if gaps := sorted(by_gap):
-            means = [fmean(by_gap[gap]) for gap in gaps]
-            found.setdefault(check, []).append(Series(method, gaps, means, slots[method]))
+            found.setdefault(check, []).append(
+                Series(method, gaps, [fmean(by_gap[gap]) for gap in gaps], slots[method])
+            )
     return found
 
 

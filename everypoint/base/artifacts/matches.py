@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass
+from pathlib import Path
 
 import numpy as np
 
@@ -110,6 +111,14 @@ def save_matches(path: str | os.PathLike[str], matches: Matches) -> None:
     """Write a matches table as one npz."""
     arrays = {name: getattr(matches, name) for name in _ARRAYS}
     atomic.save_npz(path, **arrays, size=np.array(matches.size), frames=np.array(matches.frames), schema_version=1)
+
+
+def holds_matches(path: Path) -> bool:
+    """Whether a file is a matches table; false for one that cannot be read."""
+    try:
+        return path.is_file() and "fixed_i" in atomic.npz_shapes(path)
+    except ArtifactError:
+        return False
 
 
 def load_matches(path: str | os.PathLike[str]) -> Matches:

@@ -25,8 +25,8 @@ class LongTrackOptions(Options):
     """Thousands of points, followed along the flows. Whole tracks of the trackers and files in `sparse` join them."""
 
     per_frame: PositiveInt = Field(250, description="Tracks that start per frame.")
-    seed: int = Field(
-        0, ge=0, description="Seed of the places where they start. Fits with any `seed` share the same tracks."
+    seed: int | None = Field(
+        None, ge=0, description="A seed of their own, so that fits with any `seed` share them. Null: that of the fit."
     )
     features: ResNet | None = Field(
         None,

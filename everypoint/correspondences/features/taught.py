@@ -27,7 +27,7 @@ Maps = Callable[[np.ndarray], np.ndarray]  # frame numbers [n] -> their features
 
 
 def taught_features(
-    tracks: LongTracks, maps_of: Maps, channels: int = CHANNELS, times: np.ndarray | None = None
+    tracks: LongTracks, maps_of: Maps, channels: int = CHANNELS, times: np.ndarray | None = None, seed: int = 0
 ) -> np.ndarray | None:
     """Features int8 [T, h, w, channels] of length ``LENGTH``; None if too few tracks are visible twice.
 
@@ -36,7 +36,7 @@ def taught_features(
     times = np.arange(tracks.frames) if times is None else times
     teaching = np.unique(np.linspace(0, tracks.frames - 1, FRAMES).round().astype(int))
     maps = [*_encoded(maps_of, times[teaching])]
-    rows, ends = _pairs(tracks, teaching)
+    rows, ends = _pairs(tracks, teaching, seed)
     if len(rows) < 2 * maps[0].shape[2]:
         return None
     found = np.zeros((times[-1] + 1, *maps[0].shape[:2], min(channels, maps[0].shape[2])), np.int8)
@@ -65,9 +65,9 @@ def _encoded(maps_of: Maps, frames: np.ndarray) -> Iterator[torch.Tensor]:
         yield from torch.from_numpy(np.asarray(maps_of(frames[first : first + AT_ONCE])))
 
 
-def _pairs(tracks: LongTracks, frames: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+def _pairs(tracks: LongTracks, frames: np.ndarray, seed: int) -> tuple[np.ndarray, np.ndarray]:
     """Tracks [P], and for each two places [2, P] in ``frames`` that show it."""
-    columns, random = frames - tracks.first[:, None], np.random.default_rng(0)
+    columns, random = frames - tracks.first[:, None], np.random.default_rng(seed)
     shown = np.take_along_axis(tracks.visible, columns % tracks.span, 1) & (columns >= 0) & (columns < tracks.span)
     rows, places = np.nonzero(shown & (shown.sum(1, keepdims=True) > 1))
     drawn = random.permutation(len(rows))[:PAIRS]

@@ -5,13 +5,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, cast
 
+from everypoint.base.artifacts.matches import holds_matches
 from everypoint.base.artifacts.runs.key import Key
 from everypoint.config.base import Method
 from everypoint.config.depth import DepthFiles
 from everypoint.config.extensions.used import declared_inputs
 from everypoint.config.features import ResNet
 from everypoint.config.trackers import ModelPreset
-from everypoint.config.tracking.long_tracks import LongTrackOptions
 from everypoint.config.user import Config
 from everypoint.config.variants import Run, preset_of
 from everypoint.data.points.units import names_a_length
@@ -23,7 +23,6 @@ from everypoint.pipeline.jobs.costs import reads_windows
 from everypoint.pipeline.stages.framework.declaration import Input, Role, Step, stage_named
 from everypoint.pipeline.stages.framework.keys import Keys, method_name
 from everypoint.pipeline.stages.framework.video import Video, only
-from everypoint.supervision.sources.match_file import holds_matches
 
 
 class Chain:
@@ -127,7 +126,7 @@ class Chain:
         files = self._depth_files(method)
         return self._method("depth", method.kind, frames=self.frames, entry=self._source(), options=method, files=files)
 
-    def matches(self, preset: ModelPreset) -> Step:
+    def matches(self, preset: ModelPreset, seed: int) -> Step:
         """The filtered matches from which the published models learn."""
         file = self._track_file(preset)
         if preset.sparse.appearance_threshold == "auto" and file and holds_matches(file):
@@ -141,39 +140,45 @@ class Chain:
             features=self.features(preset.feature_maps),
             flow=self.flow(preset.flow),
             depth=self.depth(preset.masking_depth if preset.flow else None),
-            sparse=[self._sparse(preset, source) for source in preset.sparse.sources],
+            sparse=[self._sparse(preset, source, seed) for source in preset.sparse.sources],
             options=preset,
-            seed=self._config.seed,
+            seed=seed,
         )
 
-    def _sparse(self, preset: ModelPreset, source: str) -> Step:
+    def _sparse(self, preset: ModelPreset, source: str, seed: int) -> Step:
         mutual = preset.sparse.mutual if source == "mutual" else None
         features, depth = (self.features(mutual.features), self.depth(preset.masking_depth)) if mutual else (None, None)
-        return self._method("sparse", source, features=features, depth=depth, **self._of_source(preset, source))
+        return self._method("sparse", source, features=features, depth=depth, **self._of_source(preset, source, seed))
 
-    def long_tracks(self, preset: ModelPreset) -> Step:
+    def long_tracks(self, preset: ModelPreset, seed: int) -> Step:
         """The checked tracks from which the fast models learn. A cheap flow is checked while it is chained."""
         kind = preset.flow.kind if preset.flow else next(iter(preset.track_sources))
         flow = self.flow(preset.stored_flows.get("flow"))
-        sources = [self._method("source_tracks", of, **self._of_source(preset, of)) for of in preset.track_sources]
+        if preset.long_tracks and preset.long_tracks.seed is not None:
+            seed = preset.long_tracks.seed
+        sources = [self._source_tracks(preset, source, seed) for source in preset.track_sources]
         checked, masks = {"flow": flow, "source_tracks": sources, "options": preset}, None
         if flow or sources:
             features = self.features(preset.filter_features)
             masks = self._method("filter", kind, meta=self._meta, **checked, features=features)
         # The stage runs ResNet itself, since it needs deeper layers of it too.
         features = None if isinstance(preset.track_features, ResNet) else self.features(preset.track_features)
-        seed = (preset.long_tracks or LongTrackOptions()).seed
         return self._method(
             "long_tracks", kind, frames=self.frames, **checked, masks=masks, features=features, seed=seed
         )
+
+    def _source_tracks(self, preset: ModelPreset, source: str, seed: int) -> Step:
+        """A tracker draws its queries at random, while all seeds share the tracks of a file."""
+        arguments = self._of_source(preset, source, None if source == "tracks" else seed)
+        return self._method("source_tracks", source, **arguments)
 
     def networks(self, long_tracks: Step) -> Step:
         """The part of long tracks that is a job of its own if it gets a GPU."""
         return self._step("networks", long_tracks.name, frames=self.frames, options=long_tracks.options)
 
-    def _of_source(self, preset: ModelPreset, source: str) -> dict[str, Any]:
+    def _of_source(self, preset: ModelPreset, source: str, seed: int | None) -> dict[str, Any]:
         file = self._track_file(preset) if source == "tracks" else None
-        return {"frames": self.frames, "options": preset, "source": source, "file": file, "seed": self._config.seed}
+        return {"frames": self.frames, "options": preset, "source": source, "file": file, "seed": seed}
 
     def _track_file(self, preset: ModelPreset) -> Path | None:
         tracks = preset.sparse.tracks
@@ -200,8 +205,8 @@ class Chain:
             "optimize",
             name,
             frames=self.frames,
-            long_tracks=self.long_tracks(preset) if preset.long_tracks else None,
-            matches=None if preset.long_tracks else self.matches(preset),
+            long_tracks=self.long_tracks(preset, self._seed(name)) if preset.long_tracks else None,
+            matches=None if preset.long_tracks else self.matches(preset, self._seed(name)),
             depth=self.depth(preset.depth if plugins.depth else preset.depth_prior),
             features=self.features(preset.features if plugins.features else None),
             arrays=self._arrays(preset),
@@ -315,9 +320,10 @@ class Chain:
         return Step(stage_named(stage), self._video, given, name, preset)
 
     def _method(self, stage: str, kind: str, /, **arguments: Any) -> Step:
-        """A step that is named after its method and its options, so that presets with equal ones share it."""
+        """A step that is named after its method, options and seed, so that presets with equal ones share it."""
         step = self._step(stage, **arguments)
-        step.name = method_name(kind, step)
+        is_own_seed = arguments.get("seed") in (None, self._config.seed)
+        step.name = method_name(kind if is_own_seed else f"{kind}-seed{arguments['seed']}", step)
         return step
 
 

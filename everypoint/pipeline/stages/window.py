@@ -17,6 +17,7 @@ import numpy as np
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.long_tracks import Labels, labels_from
+from everypoint.base.artifacts.matches import holds_matches
 from everypoint.base.artifacts.runs.key import UNFINISHED
 from everypoint.base.artifacts.stored_tracks import Tracks, save_tracks
 from everypoint.base.artifacts.video import VideoMeta, load_meta
@@ -147,7 +148,6 @@ def _fit(
 
 def _own_tracks(preset: ModelPreset, name: str, whole: Footage, chosen: range, folder: Path) -> Path | None:
     """Write a window's part of the user's tracks as a file of ours. They are checked against the whole video."""
-    from everypoint.supervision.sources.match_file import holds_matches
     from everypoint.supervision.sources.track_files import read_tracks
 
     options = preset.sparse.tracks

@@ -45,7 +45,7 @@ def long_tracks_of(
         flow: a cheap method, or stored flows. None: nothing is chained.
         given: the tracks of other sources, as index points [T, N, 2] and where they have passed the filter, [T, N].
         features: stored maps, if the tracks do not use ResNet.
-        seed: of the places at which tracks start.
+        seed: of the places at which tracks start, and of the pairs that teach the features.
         threads: of the flows and the chaining.
     """
     with within(0, FEATURES):
@@ -57,7 +57,7 @@ def long_tracks_of(
         tracks = _chained(networks, flow, appearance[times], key_luma, seed, threads)
     chained = len(tracks.xy)  # the first ones; the others know their own occlusions
     tracks = replace(_with_given(networks, tracks, given), luma=key_luma)
-    taught = None if maps is None else taught_features(tracks, maps.__getitem__, times=times)
+    taught = None if maps is None else taught_features(tracks, maps.__getitem__, times=times, seed=seed)
     del maps  # the largest array of this stage
     tracks = rejoined(replace(tracks, taught=None if taught is None else taught[times]), chained, cuts)
     if tracks.appearance.size and (keys := networks.key_frames()):

@@ -6,20 +6,11 @@ from pathlib import Path
 
 import numpy as np
 
-from everypoint.base.artifacts.atomic import npz_shapes
 from everypoint.base.artifacts.matches import Matches, load_matches, to_fixed
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.video.sidecars import used_frames
-from everypoint.errors import ArtifactError, InputError
+from everypoint.errors import InputError
 from everypoint.geometry import scale_index
-
-
-def holds_matches(place: Path) -> bool:
-    """Whether a file is such a table; false for one that cannot be read."""
-    try:
-        return place.is_file() and "fixed_i" in npz_shapes(place)
-    except ArtifactError:
-        return False
 
 
 def read_table(place: Path, meta: VideoMeta) -> Matches:

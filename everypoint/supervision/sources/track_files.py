@@ -15,7 +15,7 @@ import numpy as np
 
 from everypoint.base.artifacts.external.containers import load_arrays
 from everypoint.base.artifacts.external.tracks import is_own_file, tracks_in
-from everypoint.base.artifacts.matches import Matches, MatchRows
+from everypoint.base.artifacts.matches import Matches, MatchRows, holds_matches
 from everypoint.base.artifacts.stored_tracks import load_tracks
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.matches import TrackFiles
@@ -23,7 +23,7 @@ from everypoint.correspondences.filter.checked import UncheckedTracks
 from everypoint.correspondences.flow.agreement import FlowReference
 from everypoint.errors import ArtifactError, InputError, shown
 from everypoint.supervision.sources.base import SparseSource, SparseVideo
-from everypoint.supervision.sources.match_file import holds_matches, read_table
+from everypoint.supervision.sources.match_file import read_table
 from everypoint.supervision.sources.track_reading import FileTracks, fit_to_video, placed
 from everypoint.supervision.sources.track_rows import PairReservoir
 

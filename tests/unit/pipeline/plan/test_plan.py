@@ -70,9 +70,9 @@ ALL_SOURCES = {"flow": None, "refine": False, "depth": {"kind": "constant"}, "sp
 
 def test_matches_without_flows_come_from_their_sources(videos):
     plan = plan_of(methods=["omnimotion"], overrides={"omnimotion": ALL_SOURCES})
-    mutual, tracks = plan.step("a", "matches").sources()[1:]
+    mutual, tracks = plan.step("a", "matches").sources()[2:]
     assert plan.step("a", "matches").name.startswith("mutual-")
-    assert read_by(plan, "matches") == {"sparse": ["sparse", "sparse"]}
+    assert read_by(plan, "matches") == {"features": ["features"], "sparse": ["sparse", "sparse"]}
     assert read_by(plan, "sparse", mutual.name) == {"features": ["features"], "depth": ["depth"]}
     assert read_by(plan, "sparse", tracks.name) == {}  # the user's file counts by its content
     before = key_of(plan, "matches", "a")

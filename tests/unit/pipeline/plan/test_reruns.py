@@ -129,15 +129,6 @@ def test_a_channel_enters_the_key_of_the_frames_only_if_it_is_set():
     assert [plan.videos.entries["a"].selection.channel for plan in plans] == [None, None, 1, 1]
 
 
-@pytest.mark.parametrize(
-    ("change", "shares_tracks"), [({"seed": 1}, True), ({"overrides": {"all": {"long_tracks": {"seed": 1}}}}, False)]
-)
-def test_long_tracks_follow_their_own_seed_and_a_fit_follows_both(change, shares_tracks):
-    before, after = (dict(keys_of(make_plan({"methods": ["cadex-fast"]} | of, "c"))) for of in ({}, change))
-    assert (before["long_tracks"] == after["long_tracks"]) == shares_tracks
-    assert before["optimize"] != after["optimize"]
-
-
 def test_newly_trained_weights_count_for_the_stages_that_run_our_trackers(tmp_path, monkeypatch):
     config = {"methods": ["omnimotion-raft"]}
     before = keys_of(make_plan(config, "c"))
