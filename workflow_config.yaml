@@ -112,8 +112,11 @@ queries:
 # Tracks of every pixel (docs/conventions.md).
 dense:
   # Track every pixel of these frames, counted among the used frames, through the whole video: [0].
-  # Each takes about half a byte per pixel and frame. null: none.
+  # Each takes about half a byte per pixel and frame, or 4 to 5 with a motion model's depth. null:
+  # none.
   frames: null
+  # Motion models track the centre of each square of so many pixels. 8 is 64 times less work.
+  cell: 1
   # Those of `methods` that do so. Null: all that can.
   methods: null
 

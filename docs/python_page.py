@@ -1,5 +1,6 @@
 """Writes python.md, the page of the Python interface, from its docstrings: ``python docs/python_page.py``."""
 
+import annotationlib
 import inspect
 import re
 import textwrap
@@ -49,7 +50,7 @@ def _members(kind: type) -> dict[str, Any]:
 
 def _described(call: str, thing: Any) -> Iterator[str]:
     if inspect.isfunction(thing):
-        given = inspect.signature(thing).parameters.values()
+        given = inspect.signature(thing, annotation_format=annotationlib.Format.STRING).parameters.values()
         plain = inspect.Signature([one.replace(annotation=one.empty) for one in given if one.name != "self"])
         yield f"```text\n{textwrap.fill(f'{call}{plain}', 100, subsequent_indent='    ')}\n```"
     yield from map(_markdown, inspect.cleandoc(thing.__doc__).split("\n\n"))

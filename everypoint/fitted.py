@@ -4,7 +4,7 @@ import os
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal, overload
 
 import numpy as np
 import torch
@@ -23,7 +23,7 @@ from everypoint.data.video.decoding.decode import STILL_FPS
 from everypoint.data.video.masks import Picture
 from everypoint.errors import ConfigError, InputError
 from everypoint.motion import files
-from everypoint.motion.fitted_map import FittedMap
+from everypoint.motion.fitted_map import FittedMap, Mapped
 from everypoint.motion.model import VideoModel
 from everypoint.motion.windows import WindowedModel
 from everypoint.pipeline.clip.arguments import checked_device
@@ -49,7 +49,7 @@ class Model:
     def __init__(self, clip: Clip, *, has_frames: bool = True) -> None:
         self._clip, self._has_frames, self.meta = clip, has_frames, clip.meta
         self.network: VideoModel | WindowedModel = clip.model
-        self._map = FittedMap(self.network, self.meta.original_size)
+        self._map = FittedMap(self.network, self.meta.original_size, self.meta.cuts, self.meta.interruptions)
 
     def __repr__(self) -> str:
         height, width = self.meta.original_size
@@ -80,16 +80,33 @@ class Model:
         found = clip.track(points, ids, corrections, objects=objects, geometry=self._has_frames and geometry, **where)
         return found if self._has_frames else replace(found, frames=None)
 
+    @overload
     def map(
-        self, xy: ArrayLike, i: ArrayLike, j: ArrayLike, *, window: int | None = None, choose_depth: bool = True
-    ) -> Tensor:
+        self, xy: ArrayLike, i: ArrayLike, j: ArrayLike, *, full: Literal[False] = False, **more: Any
+    ) -> Tensor: ...
+    @overload
+    def map(self, xy: ArrayLike, i: ArrayLike, j: ArrayLike, *, full: Literal[True], **more: Any) -> Mapped: ...
+    def map(  # type: ignore[misc]
+        self,
+        xy: ArrayLike,
+        i: ArrayLike,
+        j: ArrayLike,
+        *,
+        window: int | None = None,
+        choose_depth: bool = True,
+        full: bool = False,
+    ) -> Tensor | Mapped:
         """Map points [..., 2] of frames ``i`` into frames ``j``, as a tensor. Frames broadcast against the points.
 
         Gradients reach the points and ``model.network.parameters()``. All frames must lie in one of :attr:`windows`.
         As in :meth:`track`, a point at an edge takes the depth nearby that agrees best with the long tracks.
         ``choose_depth=False`` reads the depth map alone, which is much faster.
+
+        ``full=True`` returns a named tuple of tensors: ``xy`` [..., 2], and ``visible`` [...] and ``depth`` [...] as
+        ``track(refine=False)`` gives them. The depth has gradients too.
         """
-        return self._map.map(xy, i, j, window, choose_depth=choose_depth)
+        there = self._map.map(xy, i, j, window, choose_depth=choose_depth)
+        return Mapped(there, *self._map.visible_and_depth(xy, i, j, window)) if full else there
 
     def canonical(self, xy: ArrayLike, t: ArrayLike, *, window: int | None = None, choose_depth: bool = True) -> Tensor:
         """The canonical points [..., 3] of points of frames ``t``; see :meth:`map`. A long video needs ``window``."""
@@ -135,14 +152,18 @@ class Model:
             image, frame, mask=mask, warp=warp, shading=shading, objects=objects, mask_method=mask_method
         )
 
-    def dense(self, frame: int) -> Dense:
-        """Track every pixel of a frame through the video, by the model alone."""
-        return self._clip.dense(frame)
+    def dense(self, frame: int, *, cell: int = 1) -> Dense:
+        """The position, visibility and depth of every pixel of a frame in all frames, as ``track(refine=False)`` gives.
+
+        With ``cell=8``, only the centre of each 8 x 8 pixels of the original frame is tracked, which is 64 times less
+        work. Raises :class:`everypoint.errors.ResourceError` at once if the result does not fit into memory.
+        """
+        return self._clip.dense(frame, cell=cell)
 
     @default_modes()
-    def depth(self, frame: int) -> np.ndarray:
-        """The pseudo-depth float32 [H, W] of every pixel of an original frame."""
-        return dense_depth(self.network, self.meta, frame)
+    def depth(self, frame: int, *, cell: int = 1) -> np.ndarray:
+        """The pseudo-depth float32 [H, W] of every pixel of an original frame. A larger ``cell`` interpolates it."""
+        return dense_depth(self.network, self.meta, frame, cell)
 
     def save(self, path: str | os.PathLike[str], *, overwrite: bool = False) -> None:
         """Write the model, for :func:`load_model` or for ``everypoint.track(video, checkpoint=path)``.

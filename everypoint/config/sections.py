@@ -126,7 +126,10 @@ class DenseOptions(Options):
     frames: Distinct[Annotated[int, Field(ge=0)]] | None = Field(
         None,
         description="Track every pixel of these frames, counted among the used frames, through the whole video: [0]. "
-        "Each takes about half a byte per pixel and frame. null: none.",
+        "Each takes about half a byte per pixel and frame, or 4 to 5 with a motion model's depth. null: none.",
+    )
+    cell: PositiveInt = Field(
+        1, description="Motion models track the centre of each square of so many pixels. 8 is 64 times less work."
     )
     methods: Distinct[str] | None = Field(None, description="Those of `methods` that do so. Null: all that can.")
 

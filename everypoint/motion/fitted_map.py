@@ -1,28 +1,49 @@
 """The differentiable map of a finished model: it validates arguments, and chooses temporal windows and depths."""
 
 import functools
-from collections.abc import Callable
-from typing import Any
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple
 
 import numpy as np
 import torch
 from torch import Tensor
 
+from everypoint.base.artifacts.points import NO_CORRECTIONS
 from everypoint.base.numerics.reproducible import full_precision
+from everypoint.base.track_arrays import TracksWithError, batches
+from everypoint.config.cost import POINTS_AT_ONCE
 from everypoint.errors import InputError
+from everypoint.geometry import queries_to_index
 from everypoint.motion.inference.confidence import ConfidenceEstimator
 from everypoint.motion.inference.pixel_map import PixelMap
+from everypoint.motion.inference.readout import model_tracks
 from everypoint.motion.model import VideoModel
 from everypoint.motion.windows import WindowedModel
+from everypoint.trackers.corrections import with_queries
+from everypoint.trackers.shots import end_at_cuts, occluded_in
 from everypoint.trackers.windows.ranges import Windows
+
+
+class Mapped(NamedTuple):
+    """Points in the frames to which they were mapped."""
+
+    xy: Tensor  # [..., 2] raster pixels of the original frames
+    visible: Tensor  # bool [...]
+    depth: Tensor  # [...] pseudo-depth
 
 
 class FittedMap:
     """Implements the methods of the same names of :class:`everypoint.Model`. ``size`` is the original (H, W)."""
 
-    def __init__(self, network: VideoModel | WindowedModel, size: tuple[int, int]) -> None:
-        self._network, self._size = network, size
-        self._estimator = functools.lru_cache(1)(_estimator_of)
+    def __init__(
+        self,
+        network: VideoModel | WindowedModel,
+        size: tuple[int, int],
+        cuts: Sequence[int] = (),
+        interruptions: Sequence[Sequence[int]] = (),
+    ) -> None:
+        self._network, self._size, self._cuts, self._interruptions = network, size, cuts, interruptions
+        self._estimator = functools.lru_cache(1)(lambda model: ConfidenceEstimator(model, model.long_tracks))
         if isinstance(network, WindowedModel):
             self.windows = network.windows
         else:
@@ -32,6 +53,31 @@ class FittedMap:
     def map(self, xy: Any, i: Any, j: Any, window: int | None, *, choose_depth: bool) -> Tensor:
         """Positions in frames j."""
         return self._call(PixelMap.map, _points(xy, 2), [i, j], window, choose_depth, outputs=2)
+
+    def visible_and_depth(self, xy: Any, i: Any, j: Any, window: int | None) -> tuple[Tensor, Tensor]:
+        """What tracks have in frames j besides their positions. :meth:`map` must have accepted the arguments."""
+        points, frames = _points(xy, 2), [_frame_numbers(given, self._network.frames) for given in (i, j)]
+        depth = self._call(_depths, points, frames, window, choose_depth=None, outputs=1)[..., 0]
+        if not depth.numel():
+            return depth.bool(), depth
+        source, x, y = np.broadcast_arrays(frames[0].numpy(), *points.detach().cpu().movedim(-1, 0).numpy())
+        queries, targets = np.stack([source, x, y], -1).reshape(-1, 3), frames[1].numpy()
+        number, span = self._window_with(frames, window), range(targets.min(), targets.max() + 1)
+        blocks = [self._visible(number, queries[rows], span) for rows in batches(len(queries), POINTS_AT_ONCE)]
+        visible = np.hstack(blocks)[targets - span.start, np.arange(len(queries)).reshape(source.shape)]
+        return torch.as_tensor(visible, device=depth.device), depth
+
+    def _visible(self, number: int, queries: np.ndarray, span: range) -> np.ndarray:
+        """Whether a window's model sees queries [N, 3] in the frames ``span``, bool [F, N].
+
+        Without long tracks, a model decides frame by frame, so other frames are not computed.
+        """
+        model, first = self._model(number), self.windows[number].start
+        own = queries_to_index(queries - [first, 0, 0], self._size, model.frame_size)
+        frames, labels = range(span.start - first, span.stop - first), with_queries(queries, NO_CORRECTIONS)
+        found = self._estimator(model).track(own) if model.calibrated else model_tracks(model, own, frames)
+        end_at_cuts(tracks := TracksWithError.of(found), labels, self._cuts, first)
+        return occluded_in(tracks, labels, self._interruptions, first).visible[frames.start : frames.stop]
 
     def canonical(self, xy: Any, t: Any, window: int | None, *, choose_depth: bool) -> Tensor:
         """Canonical points."""
@@ -54,10 +100,13 @@ class FittedMap:
         points: Tensor,
         frames: list[Any],
         window: int | None,
-        choose_depth: bool,
+        choose_depth: bool | None,
         outputs: int,
     ) -> Tensor:
-        """Run a method of :class:`PixelMap` on the model's device. The result has the type and device of the points."""
+        """Run a method of :class:`PixelMap` on the model's device. The result has the type and device of the points.
+
+        With ``choose_depth=None``, points enter the model by their anchors, as for the depths of tracks.
+        """
         frames = [_frame_numbers(given, self._network.frames) for given in frames]
         try:
             shape = torch.broadcast_tensors(torch.empty(points.shape[:-1]), *frames)[0].shape
@@ -68,16 +117,18 @@ class FittedMap:
         if not shape.numel():
             return points[..., :1].expand(*shape, outputs)
         number = self._window_with(frames, window)
-        model = (
-            self._network.window(number).requires_grad_() if isinstance(self._network, WindowedModel) else self._network
-        )
+        model = self._model(number)
         device, first = next(model.parameters()).device, self.windows[number].start
         depth = None
-        if model.calibrated:
+        if model.calibrated and choose_depth is not None:
             depth = self._estimator(model).entry_depths if choose_depth else model.depth
         with torch.autocast(device.type, enabled=False), full_precision():
             frames = [(given - first).to(device) for given in frames]
             return method(PixelMap(model, self._size, depth), points.to(device), *frames).to(points)
+
+    def _model(self, number: int) -> VideoModel:
+        network = self._network
+        return network.window(number).requires_grad_() if isinstance(network, WindowedModel) else network
 
     def _window_with(self, frames: list[Tensor], chosen: int | None) -> int:
         """The window that contains all frames. By default, prefer the window of the earliest source frame."""
@@ -91,9 +142,8 @@ class FittedMap:
         return preferred if preferred in able else able[0]
 
 
-def _estimator_of(model: Any) -> ConfidenceEstimator:
-    # Only confidences depend on the median similarity. Maps need none, so a constant saves computing it.
-    return ConfidenceEstimator(model, model.long_tracks, median=1.0)
+def _depths(pixel_map: PixelMap, xy: Tensor, i: Tensor, j: Tensor) -> Tensor:
+    return pixel_map.map_with_depth(xy, i, j).z[..., None]
 
 
 def _tensor(values: Any, name: str) -> Tensor:

@@ -71,8 +71,8 @@ class WindowedModel:
             t = np.where(seen[:, rows], away, np.inf).argmin(0)
             model = self.window(number)
             xy = scale_index(tracks[window.start + t, rows], self.frame_size, model.frame_size)
-            depths = model_depths(model, np.column_stack([t, xy]))
-            found[own.start : own.stop, rows] = depths[own.start - window.start : own.stop - window.start]
+            frames = range(own.start - window.start, own.stop - window.start)
+            found[own.start : own.stop, rows] = model_depths(model, np.column_stack([t, xy]), frames)
         return found
 
 

@@ -51,7 +51,7 @@ def test_tracks_and_depths_are_the_true_ones(model):
 
 
 def test_every_pixel_goes_where_its_point_does(model):
-    dense, tracks = model.dense(0), model.track([(0, 27, 31), (0, 71, 9)], refine=False)  # the middles of cells
+    dense, tracks = model.dense(0, cell=2), model.track([(0, 27, 31), (0, 71, 9)], refine=False)  # the middles of cells
     np.testing.assert_allclose(dense.track(tracks.queries[:, 1:])[0], tracks.xy, atol=0.05)
     with pytest.raises(InputError, match="has no frame 10"):
         model.dense(10)

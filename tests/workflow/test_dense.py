@@ -32,7 +32,7 @@ def test_dense_tracks_are_off_by_default_and_then_run_alone_and_equal_those_of_p
     assert [f"{path.parent.name}/{path.stem}" for path in files] == ["motion-model/frame-0", "motion-model/frame-3"]
     stored = everypoint.load_dense(files[1])
     direct = everypoint.load_model(workflow.results / "clip/optimize/motion-model/model.pt").dense(3)
-    assert (stored.frame, len(stored)) == (3, 6)
+    assert (stored.frame, stored.depth.shape) == (3, (6, 64, 96))
     assert np.abs(stored.at(5)[0] - direct.at(5)[0]).max() <= stored.unit  # threads may round differently
     assert workflow.finished("-n").jobs == []
 
@@ -41,7 +41,15 @@ def test_the_dry_run_states_the_size_of_dense_tracks(workflow):
     keys = {"frames": {"resize": [480, 640]}, "dense": {"frames": [0, 1], "methods": ["motion-model"]}}
     workflow.configure(**workflow.keys | keys)
     megabytes = re.search(r"on disk: .*dense ([\d.]+) MB", workflow.finished("-n").output)[1]
-    assert float(megabytes) == pytest.approx(2 * 6 * 480 * 640 * 0.5e-6, rel=0.4)  # half a byte per pixel and frame
+    assert float(megabytes) == pytest.approx(
+        2 * 6 * 64 * 96 * 4.5e-6, rel=0.4
+    )  # 4 to 5 bytes per original pixel and frame
+
+
+def test_coarser_cells_are_an_option(workflow):
+    workflow.configure(**workflow.keys, dense={"frames": [0], "cell": 8, "methods": ["motion-model"]})
+    assert set(workflow.finished().rules) == {"dense", "report"}
+    assert everypoint.load_dense(workflow.results / "clip/dense/motion-model/frame-0.npz").depth.shape == (6, 8, 12)
 
 
 def test_a_grid_of_the_usual_size_joins_the_ground_truth_and_changes_no_score(workflow):

@@ -1,7 +1,7 @@
 """Dense tracks: where every pixel of one frame is in all frames, in one compact file.
 
-Displacements are stored as 16-bit integers for every second pixel, and read for every pixel: between two motions the
-nearest one counts, so that edges stay sharp.
+Displacements are stored as 16-bit integers for cells of one or more pixels, and read for every pixel: between two
+motions the nearest one counts, so that edges stay sharp.
 """
 
 from __future__ import annotations
@@ -38,16 +38,23 @@ class Dense:
     visible: np.ndarray = field(repr=False)
     meta: dict[str, Any] = field(default_factory=dict)
     confidence: np.ndarray | None = field(default=None, repr=False)
+    depth: np.ndarray | None = field(default=None, repr=False)
 
     @classmethod
     def of(
-        cls, frame: int, size: tuple[int, int], displacements: np.ndarray, visible: np.ndarray, meta: dict[str, Any]
+        cls,
+        frame: int,
+        size: tuple[int, int],
+        displacements: np.ndarray,
+        visible: np.ndarray,
+        meta: dict[str, Any],
+        depth: np.ndarray | None = None,
     ) -> Self:
         """From displacements float32 [T, h, w, 2] in px of the original frame, and visible bool [T, h, w]."""
-        longest = max(1.0, float(np.abs(displacements).max()))
+        longest = max(1.0, float(displacements.max()), -float(displacements.min()))
         unit = max(FINEST, 2.0 ** math.ceil(math.log2(longest / MOST_STEPS)))
-        steps = np.round(displacements / np.float32(unit)).astype(np.int16)
-        return cls(frame, size, steps, unit, visible).with_meta(meta)
+        steps = np.stack([np.round(moved / np.float32(unit)).astype(np.int16) for moved in displacements])
+        return cls(frame, size, steps, unit, visible, depth=depth).with_meta(meta)
 
     def with_meta(self, meta: dict[str, Any]) -> Self:
         """The same tracks with this description, and occluded beyond its cuts."""
@@ -105,7 +112,7 @@ def _of_levels(levels: np.ndarray) -> np.ndarray:
 
 
 def save_dense(path: str | os.PathLike[str], dense: Dense) -> None:
-    """Write dense tracks as one npz, about half a byte per pixel and frame. Equal tracks give equal bytes."""
+    """Write dense tracks as one npz. Equal tracks give equal bytes."""
     changes = np.diff(dense.steps, axis=0, prepend=np.int16(0))  # small numbers: half the size; they wrap around
     rated = {} if dense.confidence is None else {"confidence": _levels(dense.confidence)}
     atomic.save_npz(
@@ -118,6 +125,7 @@ def save_dense(path: str | os.PathLike[str], dense: Dense) -> None:
         frame_size=np.array(dense.size, np.int64),
         meta=np.array(json.dumps(dense.meta, sort_keys=True)),
         **rated,
+        **({} if dense.depth is None else {"depth": dense.depth}),
     )
 
 
@@ -130,6 +138,7 @@ def load_dense(path: str | os.PathLike[str]) -> Dense:
         height, width = (int(side) for side in data["frame_size"])
         meta = json.loads(str(data["meta"]))
         confidence = _of_levels(data["confidence"]).reshape(visible.shape) if "confidence" in data else None
-        return Dense(int(data["frame"]), (height, width), steps, float(data["unit"]), visible, meta, confidence)
+        depth = data["depth"].reshape(visible.shape) if "depth" in data else None
+        return Dense(int(data["frame"]), (height, width), steps, float(data["unit"]), visible, meta, confidence, depth)
     except (KeyError, ValueError, IndexError, TypeError) as error:
         raise ArtifactError(f"{path} contains no dense tracks", str(error), "track the video again") from error

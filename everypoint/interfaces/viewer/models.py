@@ -22,6 +22,8 @@ if TYPE_CHECKING:
     from everypoint.pipeline.clip.clip import Clip
     from everypoint.pipeline.clip.footage import Footage
 
+CELL, RAY_CELL = 2, 8  # px of the working frames per dense track; a ray costs far more than a look-up
+
 
 def models_of(video: Video) -> dict[str, Path]:
     """The model files of a video, by preset."""
@@ -73,7 +75,8 @@ class Answering:
             return with_depth(tracks, self._clip.model)
 
     def dense(self, frame: int) -> Dense:
-        """The tracks of every pixel of a frame, by the model alone. Clicks do not wait for them."""
+        """The dense tracks of a frame by the model alone, in cells that suit a screen. Clicks do not wait for them."""
+        from everypoint.motion.windows import model_at
         from everypoint.trackers.clip import DENSE
 
         meta = self._footage.meta
@@ -82,7 +85,8 @@ class Answering:
             raise InputError(f"{meta.name} is too long", why, "use model.dense in Python")
         with self._lock:
             clip = self._clip
-        return clip.dense(frame)
+            side = RAY_CELL if model_at(clip.model, 0)[0].has_rays else CELL
+        return clip.dense(frame, cell=max(1, round(side * max(meta.original_size) / max(meta.size))))
 
     def nearness(self, t: int) -> np.ndarray:
         """The pseudo-depth uint8 [h, w] of a frame; 255 is nearest."""

@@ -4,6 +4,8 @@ Each is a regression on the same predictors, which come from a round trip throug
 and the long tracks nearby. ``training/model_calibration.py`` fits their weights.
 """
 
+import functools
+
 import numpy as np
 import torch
 
@@ -32,7 +34,7 @@ POSITIONS_AT_ONCE = 2**17  # whose predictors are in memory
 class ConfidenceEstimator:
     """Follows points through a model, and collects the evidence for and against them.
 
-    ``median`` is the video's :func:`median_track_similarity`, if it is known.
+    Pass :attr:`median` if it is known.
     """
 
     def __init__(self, model: VideoModel, tracks: LongTracks, median: float | None = None) -> None:
@@ -40,7 +42,12 @@ class ConfidenceEstimator:
         self.cuts = model.video.cuts if model.video else []
         maps = as_features(tracks.appearance if tracks.taught is None else tracks.taught)
         self.features = None if maps is None else FeatureVolume(maps, tracks.size)
-        self.median = median or (1.0 if self.features is None else median_track_similarity(self.features, tracks))
+        self._median = median
+
+    @functools.cached_property
+    def median(self) -> float:
+        """The video's :func:`median_track_similarity`. Positions do not need it."""
+        return self._median or (1.0 if self.features is None else median_track_similarity(self.features, self._tracks))
 
     def track(self, queries: np.ndarray) -> TracksWithError:
         """The model's own tracks of queries [N, 3] (t, x, y index), at least one."""
@@ -83,14 +90,21 @@ class ConfidenceEstimator:
         return depth.index_copy(0, rows, candidates.gather(0, quantile[None])[0])
 
     def _at_best_depth(self, queries: np.ndarray, votes: Consensus) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
-        """Positions and depths as in :meth:`follow`, and which [N] of :func:`depths_around` each query takes."""
-        own, xy, columns = queries[:, 0].astype(int), queries[:, 1:], np.arange(len(queries))
-        depths = depths_around(self._model, xy, own, self._px * AROUND_PX)
-        frames = np.arange(self._tracks.frames)[:, None, None]
-        places, z = map_points(self._model, xy, depths, own, frames)  # [T, K, N, ...]
-        score = self._agreement(places.swapaxes(0, 1), votes)
-        best = (score + MIN_AGREEMENT_GAIN * (np.arange(len(depths)) == 0)[:, None]).argmax(0)
-        return places[:, best, columns], z[:, best, columns], best
+        """Positions and depths as in :meth:`follow`, and which depth [N] each query takes.
+
+        0 is its own, and the others are those of :func:`depths_around`. Most queries agree too well to try them.
+        """
+        own, xy, frames = queries[:, 0].astype(int), queries[:, 1:], np.arange(self._tracks.frames)[:, None]
+        places, z = map_points(self._model, xy, depths_at(self._model, xy, own), own, frames)
+        to_beat, best = self._agreement(places, votes) + MIN_AGREEMENT_GAIN, np.zeros(len(queries), int)
+        if len(rows := np.flatnonzero(votes.support.mean(1) > to_beat)):
+            depths = depths_around(self._model, xy[rows], own[rows], self._px * AROUND_PX)
+            tried, tried_z = map_points(self._model, xy[rows], depths, own[rows], frames[..., None])  # [T, K, n, ...]
+            score = self._agreement(tried.swapaxes(0, 1), Consensus(*(of[rows] for of in votes)))
+            better = np.flatnonzero(score.max(0) > to_beat[rows])
+            rows, chosen = rows[better], score.argmax(0)[better]
+            places[:, rows], z[:, rows], best[rows] = tried[:, chosen, better], tried_z[:, chosen, better], chosen + 1
+        return places, z, best
 
     def _anchor_elsewhere(self, queries: np.ndarray, votes: Consensus, xy: np.ndarray, z: np.ndarray) -> None:
         """Restart each track from its consensus position in other frames, and keep the best one in ``xy`` and ``z``.

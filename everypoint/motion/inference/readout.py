@@ -91,16 +91,14 @@ def _in_frames(model: VideoModel, anchor: Anchor, targets: range, parts: object)
 @retried
 @torch.no_grad()
 @full_precision()
-def model_depths(model: VideoModel, queries: np.ndarray) -> np.ndarray:
-    """The depths float32 [T, N] of queries [N, 3] (t, x, y index) in all frames."""
-    device, parts = next(model.parameters()).device, model.frame_parameters()
-    found = [np.zeros((model.frames, 0), np.float32)]
+def model_depths(model: VideoModel, queries: np.ndarray, frames: range | None = None) -> np.ndarray:
+    """The depths float32 [F, N] of queries [N, 3] (t, x, y index) in some ``frames``, by default all."""
+    device, parts, frames = next(model.parameters()).device, model.frame_parameters(), frames or range(model.frames)
+    found = [np.zeros((len(frames), 0), np.float32)]
     for some in torch.from_numpy(queries.astype(np.float32)).to(device).split(points_at_once(model, device)):
         frame = some[:, 0].long()
         anchor = model.anchor(some[:, 1:], frame, parts)
-        found.append(
-            torch.stack([model.place(anchor, frame * 0 + t, parts).z for t in range(model.frames)]).cpu().numpy()
-        )
+        found.append(torch.stack([model.place(anchor, frame * 0 + t, parts).z for t in frames]).cpu().numpy())
     return np.hstack(found)
 
 
@@ -113,9 +111,8 @@ def depths_at(model: VideoModel, xy: np.ndarray, frame: np.ndarray) -> np.ndarra
 
 
 def depths_around(model: VideoModel, xy: np.ndarray, frame: np.ndarray, offsets: np.ndarray) -> np.ndarray:
-    """Depths [5, N] that points [N, 2] may have: their own, and quantiles of those at ``offsets`` [K, 2] from them."""
-    around = np.quantile(depths_at(model, xy + offsets[:, None], frame), DEPTH_QUANTILES, axis=0)
-    return np.concatenate([depths_at(model, xy, frame)[None], around])
+    """Depths [4, N] that points [N, 2] may have besides their own: quantiles of those at ``offsets`` [K, 2]."""
+    return np.quantile(depths_at(model, xy + offsets[:, None], frame), DEPTH_QUANTILES, axis=0)
 
 
 @retried

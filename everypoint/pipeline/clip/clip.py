@@ -462,8 +462,10 @@ class Clip:
             yield replace(draft, **fields_of(live.rows), meta=self.tracker.made), live.final
 
     @default_modes()
-    def dense(self, frame: int) -> Dense:
-        """Track every pixel of a frame through the clip. A motion model does so without refinement.
+    def dense(self, frame: int, *, cell: int = 1) -> Dense:
+        """Track every pixel of a frame through the clip. Models do so as in :meth:`Model.dense`, also imported ones.
+
+        Only they take ``cell``. Other presets always work in cells of 2 px, and interpolate between them.
 
         Raises :class:`InputError` for a frame that does not exist, for presets that have neither a model nor cheap
         flows, and with flows for more than 256 frames.
@@ -472,11 +474,14 @@ class Clip:
         >>> xy.shape, visible.shape
         ((48, 64, 2), (48, 64))
         """
-        if not self.preset.fits_model:
+        if not self.preset.fits_model and not self.preset.reads_checkpoint:
+            if cell != 1:
+                raise InputError(f"the preset {self.name} has cells of its own", cure="pass cell only to a model")
             return Dense(**vars(self.tracker.dense(frame)))
         from everypoint.pipeline.clip.dense import dense_tracks
 
-        return Dense(**vars(dense_tracks(self.unrefined.tracker, self.model, frame, self.footage.config.seed)))
+        tracker = self.unrefined.tracker if self.preset.fits_model else self.tracker
+        return Dense(**vars(dense_tracks(tracker, self.model, frame, cell)))
 
 
 def _steps_to_cache(frames: np.ndarray, preset: Preset) -> int:

@@ -54,7 +54,8 @@ MOST_SHARDS = 1024
 SWEEPS = 6  # of a walk and its refinement over all flows; flows that were dropped are computed again
 ROW = 11  # bytes of one match: two points of 2 x uint16, flags uint8, score float16
 IN_TABLE, IN_CSV, IN_EXPORT = 17, 41, 22  # bytes per point and frame of tracks.npz, tracks.csv and other formats
-IN_DENSE = 2.5  # compressed bytes per cell and frame
+IN_DENSE, IN_DENSE_OF_MODEL = 2.5, 4.6  # compressed bytes per cell and frame; a model's have depths
+DENSE_PEAK_BYTES = 32  # of memory per cell and frame, while a model's dense tracks are made and saved
 LONG_TRACK, LONG_TRACK_POSITION = 8, 9  # bytes of each, with the position's visibility
 LUMA, LUMA_AND_FEATURES = 0.75, 1.25  # compressed bytes per pixel, beside the long tracks
 OVERLAY = 0.22  # bytes per pixel of a drawn frame, both videos together
@@ -309,16 +310,17 @@ def tracks(size: Size, preset: Preset, points: int) -> Cost:
     return cost._replace(disk=points * (size.frames * (IN_TABLE + IN_CSV) + 44) + NOTES)
 
 
-def dense(size: Size, preset: Preset) -> Cost:
-    """Tracking every pixel of one frame, in cells of 2 px, or of 8 px where each costs a ray."""
+def dense(size: Size, preset: Preset, model_cells: float) -> Cost:
+    """Tracking every pixel of one frame. A model tracks ``model_cells`` points, and other presets cells of 2 px."""
     grid = tracks(size, preset, 1000)  # which corrects the flows, or else stands for loading the model
-    height, width = preset.tracked_size((size.height, size.width))
-    cells, each = height * width / 4, 3e-6
-    if isinstance(preset, ModelPreset):
-        cells, each = (size.pixels / 64, 1e-4) if preset.model.has_rays else (size.pixels / 4, 3e-5)
-        grid, each = grid._replace(seconds=0.0, host=0.0), each if preset.long_tracks else 5e-4
-    positions = size.frames * cells
-    seconds, memory = grid.seconds + each * positions, grid.megabytes + 100e-6 * positions
+    if preset.fits_model or preset.reads_checkpoint:
+        positions, each = size.frames * model_cells, 5e-4
+        if isinstance(preset, ModelPreset) and preset.long_tracks:
+            each = 1e-4 if preset.model.has_rays else 3e-5
+        memory = tracks(size, preset, POINTS_AT_ONCE).megabytes + DENSE_PEAK_BYTES * positions / 1e6
+        return grid._replace(seconds=each * positions, host=0.0, megabytes=memory, disk=IN_DENSE_OF_MODEL * positions)
+    positions = size.frames * math.prod(preset.tracked_size((size.height, size.width))) / 4
+    seconds, memory = grid.seconds + 3e-6 * positions, grid.megabytes + 100e-6 * positions
     return grid._replace(seconds=seconds, megabytes=memory, disk=IN_DENSE * positions)
 
 

@@ -45,7 +45,7 @@ LOWER = {
     "window": "windows.frames or frames.max_side",
     "pseudo_depth": _SHORTER,
     "surfaces": _SHORTER,
-    "dense": _SHORTER,
+    "dense": f"{_SHORTER}, or raise dense.cell for a motion model",
     "optimize": "matches.budget_mb, or the draws of a step (model.sampler.batch, or model.sampler.pairs and"
     " model.sampler.points)",
     "tracks": f"memory_gib (alltracker and pips2), points_at_once (cotracker), queries.grid, {_SHORTER}",

@@ -119,7 +119,7 @@ def test_tracks_depths_and_dense_tracks_are_the_true_ones_in_all_windows(model):
     assert (found.depth[:, 0] < found.depth[:, 3]).all()
     assert model.depth(19)[55, 60] == pytest.approx(found.depth[19, 2], abs=1e-3)
     alone = model.track([(10, 47, 29)], refine=False)  # the middle of a cell
-    np.testing.assert_allclose(model.dense(10).track(alone.queries[:, 1:])[0], alone.xy, atol=0.05)
+    np.testing.assert_allclose(model.dense(10, cell=2).track(alone.queries[:, 1:])[0], alone.xy, atol=0.05)
 
 
 @pytest.mark.slow

@@ -56,19 +56,23 @@ def run(
     if not chosen:
         raise InputError(f"{footage.meta.name} has none of dense.frames", f"{count} frames are used", "choose others")
     clip = open_clip(footage, preset, options, model, imported, flow=flow, features=features)
-    folder = FolderWriter(output, digest)
+    folder, cell = FolderWriter(output, digest), dense.cell if _has_model(options) else 1
     for frame in chosen:
         if not folder.has(name := f"frame-{frame}.npz"):
-            folder.add(name, functools.partial(save_dense, dense=clip.dense(frame)))
+            folder.add(name, functools.partial(save_dense, dense=clip.dense(frame, cell=cell)))
     if len(chosen) < len(wanted):
         logger.warning("some of dense.frames are left out, because only %d frames are used", count)
     folder.publish()
 
 
+def _has_model(preset: Preset) -> bool:
+    return preset.fits_model or preset.reads_checkpoint
+
+
 def _cost(step: Step) -> Cost:
     size = step.video.size
     count = sum(frame < size.frames for frame in step.arguments["dense"].frames)
-    one = costs.dense(size, step.options)
+    one = costs.dense(size, step.options, step.video.source_size.pixels / step.arguments["dense"].cell ** 2)
     return one.repeated(count)._replace(disk=count * one.disk + NOTES)
 
 
@@ -76,7 +80,7 @@ STAGE = Stage(
     __name__,
     per="preset",
     role=Role.PRESENTATION,
-    ignored=lambda _: ("dense.methods",),
+    ignored=lambda step: ("dense.methods",) if _has_model(step.options) else ("dense.methods", "dense.cell"),
     weights=lambda step: [] if step.options.fits_model else [step.options],  # a fitted model needs none
     loads_bundled_weights=True,
     gpu_speed=8.0,

@@ -54,7 +54,7 @@ def test_a_query_that_the_model_takes_for_its_occluder_enters_it_later(place, co
 
     monkeypatch.setattr(confidence, "map_points", map_points)
     monkeypatch.setattr(confidence, "depths_at", lambda model, xy, t: np.zeros(len(xy)))
-    monkeypatch.setattr(confidence, "depths_around", lambda model, xy, *_: np.zeros((5, len(xy))))
+    monkeypatch.setattr(confidence, "depths_around", lambda model, xy, *_: np.zeros((4, len(xy))))
     tracks = replace(exact_tracks(frames=frames), luma=np.stack(list(map(half_size_luma, images(frames=frames)))))
     estimator = confidence.ConfidenceEstimator(SimpleNamespace(video=None), tracks)
     queries = np.float32([(1, *place), (1, 80, 10)])
