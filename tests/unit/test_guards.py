@@ -24,6 +24,7 @@ ALLOWED_WRITES = {
     ): "its caller passes a temporary file",
     ("everypoint/data/assets/hub.py", "shutil.copyfile writes to a final name"): "its callers pass a temporary file",
     ("everypoint/data/video/sources/content.py", "open writes to a final name"): "a cache that ignores cut lines",
+    ("everypoint/pipeline/plan/display/job_record.py", "open writes to a final name"): "its reader ignores cut lines",
     ("everypoint/motion/files.py", "torch.save writes to a final name"): "it writes into memory",
     ("everypoint/data/assets/hub.py", "os.link writes to a final name"): "its callers pass a temporary file",
     (

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import math
 import sys
 import threading
 import time
@@ -75,6 +76,7 @@ class Progress:
         label: what the loop does, with the name of the video if there is one.
         unit: what an item is, in the plural.
         skipped: number of items finished before this run.
+        max_seconds: after which the loop ends, even if items are left.
         clock: returns seconds that never decrease; tests replace it.
     """
 
@@ -86,10 +88,11 @@ class Progress:
         unit: str = "items",
         skipped: int = 0,
         logger: logging.Logger | None = None,
+        max_seconds: float = math.inf,
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
         self.total, self.done, self._skipped = total, skipped, skipped
-        self._label, self._unit, self._clock = label, unit, clock
+        self._label, self._unit, self._max_seconds, self._clock = label, unit, max_seconds, clock
         self._logger = logger or logging.getLogger(__name__)
         self._started = self._last_logged = clock()
         self._bar: Any = None
@@ -123,10 +126,11 @@ class Progress:
         self.advance()
 
     def line(self) -> str:
-        """One line with the finished and total items, and the elapsed and remaining time."""
+        """One line with the finished and total items, and the elapsed and remaining time. ``status`` parses it."""
         elapsed = self._clock() - self._started
         fresh = self.done - self._skipped
-        rest = duration(elapsed / fresh * (self.total - self.done)) if fresh else "unknown"
+        left = min(elapsed / max(fresh, 1) * (self.total - self.done), max(self._max_seconds - elapsed, 0))
+        rest = duration(left) if fresh else "unknown"
         share = 100 * self.done // max(self.total, 1)
         return f"{self._label}: {self.done} of {self.total} {self._unit} ({share} %), {duration(elapsed)}, {rest} left"
 

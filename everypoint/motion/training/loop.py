@@ -9,6 +9,7 @@ import torch
 from torch import Tensor
 
 from everypoint.base.artifacts.checkpoint import Checkpoints
+from everypoint.base.artifacts.runs.fit_link import linked
 from everypoint.base.artifacts.runs.fit_log import EXTRA_LOSS, RETRIES, Health, held_out_error
 from everypoint.base.host.progress import Progress
 from everypoint.base.networks.training import Loop
@@ -17,6 +18,7 @@ from everypoint.motion.training.pictures import Pictures
 from everypoint.motion.training.snapshots import Snapshots, remove_snapshots
 from everypoint.motion.training.trainer import Trainer
 
+CURVE_SECONDS = 10.0  # at least, between two writes of train.jsonl besides those at checkpoints
 MAX_RETRIES = 10  # each halves the learning rates
 NOISE_SHARE = 0.01  # of the longer side; an error that training may cause although the untrained model had none
 
@@ -45,18 +47,19 @@ class Fitting(Loop):
     ) -> None:
         super().__init__(trainer, checkpoints)
         self._pictures, self._snapshots = pictures, snapshots
-        self._pictured_step = 0
+        self._pictured_step, self._curve_written = 0, -math.inf
         self._started = math.inf  # of the clock, which also counts the steps that a collapse has cost
         if names := trainer.plugins.in_step:
             self.rate_option += f", or check the values and gradients of the plug-in {' and '.join(names)}"
 
     def resume(self) -> None:
         """Run the steps that are left, and again after each collapse. Raises :class:`TrainingError` if that fails."""
-        while True:
-            try:
-                return super().resume()
-            except CollapseError as collapse:
-                self._prepare_retry(str(collapse))
+        with linked(self.folder):
+            while True:
+                try:
+                    return super().resume()
+                except CollapseError as collapse:
+                    self._prepare_retry(str(collapse))
 
     def _prepare_retry(self, cause: str) -> None:
         step = self._good["step"]
@@ -89,10 +92,12 @@ class Fitting(Loop):
         self._health = Health(self.rows, self._error_baseline)
         self._good: dict[str, Any] = state.get("last_good") or self._copied_state(done)  # a retry starts from it
         self._board = self.board("", done) if self.options.tensorboard else None
-        self._progress = self.opened.enter_context(
-            Progress(self.options.steps, "training", unit="steps", skipped=done, logger=logger)
-        )
         self._started = min(self._started, time.monotonic() - (self.rows[-1]["seconds"] if self.rows else 0.0))
+        left = (self.options.max_seconds or math.inf) - (time.monotonic() - self._started)
+        self._progress = self.opened.enter_context(
+            Progress(self.options.steps, "training", unit="steps", skipped=done, max_seconds=left, logger=logger)
+        )
+        self._log_progress()
 
     def state(self) -> dict[str, Any]:
         self.require_finite(all(map(math.isfinite, self._sums.values())), self._progress.done)
@@ -118,6 +123,7 @@ class Fitting(Loop):
             self._phase, self._first_loss_of_phase = phase, _own_loss(terms)
         for name, value in terms.items():  # added on the device, without waiting for it
             self._sums[name] = self._sums.get(name, 0) + value
+        self._progress.advance()
         seconds = time.monotonic() - self._started
         is_last, snapshot = step == self.options.steps, self._snapshots and self._snapshots.is_due(step)
         if is_last or step % self.options.log_every == 0 or self._is_out_of_time(seconds):
@@ -126,7 +132,6 @@ class Fitting(Loop):
         elif snapshot:
             self._snapshot_row(step, seconds)
             self._show_pictures(step, seconds, forced=True)
-        self._progress.advance()
         return True
 
     def _is_out_of_time(self, seconds: float) -> bool:
@@ -172,23 +177,34 @@ class Fitting(Loop):
         self._check_for_collapse({"step": step, **row})
         row |= self._snapshot(step) | ({RETRIES: self._retries} if self._retries else {})
         self.rows.append({"step": step, "phase_start": self._phase_start, **row})
-        apart = "; moving points {error_moving:.2f}, still ones {error_still:.2f}" if "motion" in row else ""
-        score = "; AJ {average_jaccard:.1%}" if "average_jaccard" in row else ""
-        logger.info("step %d: median error %.2f px%s", step, row["error"], (apart + score).format(**row))
         if self._health.good_step == step or held_out_error(row) is None or not trainer.lowers_error:
             self._good = self._copied_state(step)
-        self._show_scalars(step, row)
+        self._show_row(step, row)
 
     def _snapshot_row(self, step: int, seconds: float) -> None:
         """Append the row of a snapshot between two regular ones. A held-out error in it could stop the fit early."""
         self.require_finite(self.trainer.is_finite(), step)
         values = self._snapshot(step)
         self.rows.append({"step": step, "phase_start": self._phase_start, "seconds": seconds, **values})
-        if "average_jaccard" in values:
-            logger.info("step %d: AJ %.1f%%", step, 100 * values["average_jaccard"])
-        self._show_scalars(step, values)
+        self._show_row(step, values)
 
-    def _show_scalars(self, step: int, values: dict[str, float]) -> None:
+    def _log_progress(self) -> None:
+        """Log the step and the time left, with the latest error and score. ``everypoint status`` parses this line."""
+        parts = [self._progress.line()]
+        if row := next((row for row in reversed(self.rows) if "error" in row), None):
+            parts.append("median error {error:.2f} px".format(**row))
+            if "motion" in row:
+                parts.append("moving points {error_moving:.2f}, still ones {error_still:.2f}".format(**row))
+        if row := next((row for row in reversed(self.rows) if "average_jaccard" in row), None):
+            parts.append("AJ {average_jaccard:.1%} at step {step}".format(**row))
+        logger.info("%s", "; ".join(parts))
+
+    def _show_row(self, step: int, values: dict[str, float]) -> None:
+        """Pass the newest row on to the log, ``train.jsonl`` and TensorBoard."""
+        self._log_progress()
+        if time.monotonic() - self._curve_written >= CURVE_SECONDS:
+            self._write_rows()
+            self._curve_written = time.monotonic()
         if self._board is not None:
             for name, number in values.items():
                 self._board.add_scalar(name, number, step)

@@ -17,8 +17,8 @@ from everypoint import __version__
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.locks import remove, take, wait_for
 from everypoint.base.artifacts.read_errors import is_damage, is_transient
-from everypoint.base.artifacts.runs import edits, events
-from everypoint.base.artifacts.runs.heartbeat import beating, wait_for_silence
+from everypoint.base.artifacts.runs import edits, events, fit_link
+from everypoint.base.artifacts.runs.heartbeat import beating, lock_path, wait_for_silence
 from everypoint.base.artifacts.runs.result import documented_path, final_failure_path, record_path
 from everypoint.base.artifacts.runs.set_aside import remove as remove_path
 from everypoint.base.artifacts.runs.set_aside import set_aside_damaged
@@ -89,6 +89,8 @@ def run(job: Job, work: Callable[[], None]) -> None:
     with code 75, see :mod:`everypoint.pipeline.jobs.slurm`.
     """
     devices.share(job.per_gpu)
+    if job.outputs:
+        fit_link.link_fits_of(job.outputs[0])
     if job.assets:
         os.environ["EVERYPOINT_ASSETS"] = job.assets
     if (log := job.log) is None:
@@ -223,7 +225,7 @@ def _alone(log: Path, name: str, fingerprint: str) -> Iterator[bool]:
     SLURM, where to be tried again costs a turn in the queue, this process waits for the other one, and the value is
     whether that one did the same. The lock is no log: Snakemake removes logs, open or not, before it starts a job.
     """
-    path = log.with_name(f".{log.stem}.lock")
+    path = lock_path(log)
     path.parent.mkdir(parents=True, exist_ok=True)
     sentence = f"\n{name}: another process is still running this job, see {log}"
     file, waited = take(path), False

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.locks import take
+from everypoint.base.artifacts.runs.heartbeat import RUN_LOCK as LOCK
 from everypoint.base.artifacts.runs.heartbeat import beating
 from everypoint.base.artifacts.runs.run_options import save_run_options
 from everypoint.data.video.sources.recorded import SOURCES, RecordedSource, read_sources, write_sources
@@ -17,7 +18,6 @@ from everypoint.dataset import layout
 from everypoint.errors import InputError, ResourceError, ends_with_a_sentence
 from everypoint.pipeline.plan.plan import Plan
 
-LOCK = ".everypoint.lock"
 PLANNED = ".planned.json"  # the keys of the intermediate results of the last run, which `everypoint clean` keeps
 HEADER = "# The configuration of the last `everypoint run`; the next one replaces this file.\n"
 MADE = ("report.html", "metrics.csv", "report")  # beside the videos' folders

@@ -4,6 +4,7 @@ import contextlib
 from pathlib import Path
 from typing import Any
 
+from everypoint.base.artifacts.runs.fit_link import remove_stale_links
 from everypoint.config.shards import has_shards
 from everypoint.data.assets.datasets import downloads_allowed
 from everypoint.errors import ResourceError
@@ -14,6 +15,7 @@ from everypoint.pipeline.plan.cluster.requests import fit_requests
 from everypoint.pipeline.plan.cluster.retries import RetryPolicy
 from everypoint.pipeline.plan.display import announce
 from everypoint.pipeline.plan.display.closing import closing_summary
+from everypoint.pipeline.plan.display.job_record import JobRecord
 from everypoint.pipeline.plan.make import CACHE
 from everypoint.pipeline.plan.patches.apptainer import use_image
 from everypoint.pipeline.plan.patches.commands import start_commands
@@ -102,6 +104,7 @@ def _prepare_driver(workflow: Any, rules: Rules, keys: dict[str, Any], source: s
         frozen.freeze(plan, keys, source, rules.selection.forced)
 
     def end() -> None:
+        remove_stale_links(Path(plan.results))
         finishing.publish_finished(plan, announce.steps_of(workflow, rules, with_finished=True))
         withdrawal.withdraw_at_the_end(plan, announce.steps_of(workflow, rules))
 
@@ -148,12 +151,14 @@ def start_run(workflow: Any, needs: Needs) -> None:
     RetryPolicy(workflow.scheduler, only_ours=True)
     _share_gpus(workflow.scheduler, needs.plan)
     if isinstance(needs, ShardRun):
-        needs.start()
+        needs.start(workflow.dag)
         closing_summary.follow(workflow)
         return
     plan, _, rules = _loaded[id(workflow)]
     steps, coming = list(announce.steps_of(workflow, rules)), announce.coming(workflow, rules)
     open_results(plan)
+    JobRecord(workflow.dag, Path(plan.results))
+    remove_stale_links(Path(plan.results))
     finishing.forget_failures(plan)
     changes.tell(announce.changes_of(workflow, rules))
     for step in steps:

@@ -17,6 +17,7 @@ from pathlib import Path
 
 from everypoint.base.host import system
 
+RUN_LOCK = ".everypoint.lock"  # in a folder of results
 BEAT = 5.0  # s between two touches
 SILENCE = 60  # s without a touch after which a holder counts as dead
 
@@ -26,7 +27,7 @@ logger = logging.getLogger(__name__)
 @contextlib.contextmanager
 def beating(lock: Path) -> Iterator[str | None]:
     """Keep touching a heartbeat file within the block. Yields the name of another living holder, or None."""
-    lock, host = lock.absolute(), re.sub(r"[^\w.-]", "_", socket.gethostname())  # the working directory may change
+    lock, host = lock.absolute(), _host()  # the working directory may change
     own, ended = lock.with_name(f"{lock.name}.{os.getpid()}@{host}"), threading.Event()
 
     def beat() -> None:
@@ -38,7 +39,7 @@ def beating(lock: Path) -> Iterator[str | None]:
     thread = threading.Thread(target=beat, name="heartbeat", daemon=True)
     thread.start()
     try:
-        yield next(filter(None, (_living(path, host, now) for path in _heartbeat_files(lock) if path != own)), None)
+        yield next(filter(None, (_living(path, now) for path in _heartbeat_files(lock) if path != own)), None)
     finally:
         ended.set()
         thread.join()
@@ -52,17 +53,46 @@ def wait_for_silence(lock: Path) -> None:
             pass
 
 
+def lock_path(log: Path) -> Path:
+    """The lock of the job with this log."""
+    return log.with_name(f".{log.stem}.lock")
+
+
+def last_beats(lock: Path, grace: float = BEAT + 2) -> dict[str, float]:
+    """When each living holder of a lock, on any host, last touched its file. This neither waits nor writes.
+
+    One whose process is not found on this host still counts for ``grace`` seconds, since a container may hide it.
+    """
+    found = {}
+    for path in _heartbeat_files(lock):
+        if (holder := _holder(path)) and (last := _touched(path)):
+            name, is_gone = holder
+            if time.time() - last < (grace if is_gone else SILENCE):
+                found[name] = last
+    return found
+
+
+def _host() -> str:
+    return re.sub(r"[^\w.-]", "_", socket.gethostname())
+
+
+def _holder(path: Path) -> tuple[str, bool] | None:
+    """The name of a heartbeat file's process, and whether that was on this host and has ended."""
+    if not (named := re.fullmatch(r".*\.(\d+)@(.+)", path.name)):
+        return None
+    return f"process {named[1]} on {named[2]}", named[2] == _host() and not system.memory_of(int(named[1]))
+
+
 def _heartbeat_files(lock: Path) -> list[Path]:
     return list(lock.parent.glob(f"{glob.escape(lock.name)}.*@*"))
 
 
-def _living(path: Path, here: str, now: float) -> str | None:
+def _living(path: Path, now: float) -> str | None:
     """The name of a file's holder if it touches the file again."""
-    named, last = re.search(r"\.(\d+)@(.+)", path.name), _touched(path)
-    if named is None or last is None:
+    holder, last = _holder(path), _touched(path)
+    if holder is None or last is None:
         return None
-    name = f"process {named[1]} on {named[2]}"
-    is_gone = named[2] == here and not system.memory_of(int(named[1]))
+    name, is_gone = holder
     seconds = 0 if is_gone else min(round(last + SILENCE - now), SILENCE)
     if seconds > 0:
         logger.warning("Waiting up to %d s to see whether %s still uses %s.", seconds, name, path.parent)

@@ -1,1 +1,1 @@
-"""The commands that drive the workflow: ``run``, ``demo``, ``config`` and ``clean``."""
+"""The commands that drive the workflow: ``run``, ``demo``, ``config``, ``status`` and ``clean``."""

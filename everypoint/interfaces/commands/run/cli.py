@@ -37,6 +37,10 @@ def register(subparsers: argparse._SubParsersAction) -> None:
     demo.add_argument("--cores", type=core_count, metavar="N", help="CPU cores to use (default: all)")
     demo.add_argument("-v", "--verbose", action="store_true", help="show everything that Snakemake prints")
     demo.set_defaults(run=run_demo)
+    status = subparsers.add_parser("status", help="list the jobs that are running, failed, waiting and done")
+    status.add_argument("results", nargs="?", metavar="RESULTS", help="the folder of results (default: as configured)")
+    status.add_argument("--all", action="store_true", help="list every job, however many there are")
+    status.set_defaults(run=run_status)
     clean = subparsers.add_parser("clean", help="list and delete stored results that no results folder uses")
     clean.add_argument("results", nargs="?", metavar="RESULTS", help="results, or a store (default: as configured)")
     clean.add_argument("-n", "--dry-run", action="store_true", help="only list them")
@@ -161,13 +165,27 @@ def run_keys(keys: dict[str, Any], *, cores: int | None = None, dry_run: bool = 
         return snakemake(file, cores=cores, extra=extra, verbose=verbose or dry_run, sharded=sharded)
 
 
+def run_status(arguments: argparse.Namespace) -> None:
+    """Print the state of the jobs in a folder of results."""
+    from everypoint.interfaces.commands.run.status import status
+
+    print(status(_results_folder(arguments), everything=arguments.all))
+
+
+def _results_folder(arguments: argparse.Namespace) -> Path:
+    """The named or configured folder. Other options are not validated, since a plug-in may be missing on this host."""
+    from everypoint.config.reading.yaml_file import read_yaml
+
+    keys = read_yaml(DEFAULTS) if not arguments.results and os.path.exists(DEFAULTS) else {}
+    return Path(str(arguments.results or keys.get("results", "results"))).expanduser()
+
+
 def run_clean(arguments: argparse.Namespace) -> None:
     """Delete what is unused in a folder of results and its store."""
     from everypoint.interfaces.commands.run.clean import clean
 
-    results = arguments.results or _base(None).get("results", "results")
     choices = {"dry_run": arguments.dry_run, "earlier": arguments.earlier, "frames": arguments.frames}
-    print(clean(Path(results).expanduser(), **choices))
+    print(clean(_results_folder(arguments), **choices))
 
 
 def run_estimate(arguments: argparse.Namespace) -> None:

@@ -11,6 +11,7 @@ from everypoint.base.artifacts.journal import read_records
 from everypoint.base.artifacts.runs import events
 from everypoint.base.host.progress import LOG_SECONDS
 from everypoint.dataset.layout import UNFINISHED
+from everypoint.pipeline.plan.display.job_record import add_to_record
 from everypoint.pipeline.plan.display.view import roughly
 
 POLL_SECONDS = 2.0  # for a live terminal; a log gets one line per minute
@@ -59,17 +60,21 @@ class ClipCounter:
             left = (self._total - done) * (now - self._first[0]) / (done - self._first[1])
         return {"done": done, "total": self._total, "left": left}
 
-    def start(self) -> None:
-        """Tell the progress from a thread, until :meth:`stop`."""
-        threading.Thread(target=self._watch, name="clip counter", daemon=True).start()
+    def start(self, results: Path) -> None:
+        """Tell the progress from a thread, until :meth:`stop`. The driver's record in ``results`` gets it too."""
+        threading.Thread(target=self._watch, args=[results.absolute()], name="clip counter", daemon=True).start()
 
     def stop(self) -> None:
         """End the thread."""
         self._stopped.set()
 
-    def _watch(self) -> None:
+    def _watch(self, results: Path) -> None:
+        recorded = None
         while not self._stopped.is_set():
             state = self.state(time.monotonic())
+            if state["done"] != recorded:
+                recorded = state["done"]
+                add_to_record(results, {"clips": progress_line(state)})
             if events.wanted():
                 events.tell("clips", **state)
             else:

@@ -24,6 +24,7 @@ from everypoint.data.video.cache import recall
 from everypoint.dataset.layout import Layout, report_state, work_folder
 from everypoint.errors import ArtifactError, ends_with_a_sentence
 from everypoint.pipeline.plan import changes
+from everypoint.pipeline.plan.display.job_record import JobRecord, add_to_record
 from everypoint.pipeline.plan.display.view import count
 from everypoint.pipeline.plan.driver import check_folder
 from everypoint.pipeline.plan.patches.invocation import command_line, runs_jobs
@@ -163,10 +164,12 @@ class ShardRun(ShardNeeds):
         }
 
     @ends_with_a_sentence()
-    def start(self) -> None:
+    def start(self, dag: Any) -> None:
         """Before the first job: lock the results, fetch weights, and replace the orders of earlier runs."""
         config, shards = self.plan.config, self.shards
         lock_results(self.results)
+        JobRecord(dag, self.results)
+        add_to_record(self.results, {"totals": shards.totals})
         changes.tell(shards.notices)
         fetch_weights(self.plan, shards.stages)
         for sentence in self._estimator.disk_warnings():
@@ -183,7 +186,7 @@ class ShardRun(ShardNeeds):
             names = {task.name for task in shard.outdated}
             watched.append(WatchedJob(Layout(self.results, preset).journal(number), path.with_suffix(".done"), names))
         self._counter = ClipCounter(watched, sum(shards.totals.values()))
-        self._counter.start()
+        self._counter.start(self.results)
 
     def _remove_orders(self) -> None:
         """Remove the orders and markers of all runs. Journals stay."""

@@ -1,0 +1,63 @@
+"""A visible path for the curve and the snapshots of a fit in progress, whose own folder is hidden.
+
+It is a symbolic link beside the documented files, so it replaces nothing that an earlier fit has published.
+"""
+
+import contextlib
+import logging
+import os
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+from everypoint.base.artifacts.runs.heartbeat import last_beats, lock_path
+from everypoint.base.artifacts.runs.result import KEYED
+
+NAME = "in-progress"
+LOGGED = re.compile(r": train\.jsonl and any snapshots are in (.+)")
+
+logger = logging.getLogger(__name__)
+_link: Path | None = None  # of the fits of this process
+
+
+def link_path(video: Path, preset: str, part: str = "") -> Path:
+    """The link of a fit in the folder of its video. Each job of temporal windows has a ``part``, such as ``2of4``."""
+    return video / "optimize" / preset / (f"{NAME}-{part}" if part else NAME)
+
+
+def link_fits_of(output: Path) -> None:
+    """Link the fits of the job that writes ``VIDEO/optimize/PRESET/.KEY/FILE`` or ``VIDEO/window/PRESET/.KEY/PART``."""
+    global _link
+    match output.parts:
+        case [*video, "optimize" | "window" as stage, preset, key, name] if KEYED.fullmatch(key):
+            _link = link_path(Path(*video), preset, name if stage == "window" else "")
+
+
+@contextlib.contextmanager
+def linked(folder: Path) -> Iterator[None]:
+    """Keep the link to a fit's folder within the block, and log it. Without a link, the log names the folder."""
+    shown = folder
+    with contextlib.ExitStack() as stack:
+        if link := _link:
+            with contextlib.suppress(OSError):  # Windows and some file systems refuse links
+                link.parent.mkdir(parents=True, exist_ok=True)
+                _remove(link)
+                link.symlink_to(os.path.relpath(folder.resolve(), link.parent.resolve()), target_is_directory=True)
+                stack.callback(_remove, shown := link)
+        logger.info("train.jsonl and any snapshots are in %s", shown)
+        yield
+
+
+def remove_stale_links(results: Path) -> None:
+    """Remove the links that killed jobs have left."""
+    for link in results.glob(f"*/optimize/*/{NAME}*"):
+        preset, part = link.parent.name, link.name[len(NAME) + 1 :]
+        log = link.parents[2] / "logs" / (f"window.{preset}.{part}.log" if part else f"optimize.{preset}.log")
+        if not last_beats(lock_path(log), grace=0):
+            _remove(link)
+
+
+def _remove(link: Path) -> None:
+    if link.is_symlink():  # anything else is the user's
+        with contextlib.suppress(OSError):
+            link.unlink()

@@ -1,0 +1,91 @@
+"""``everypoint status`` and the visible folder of a fit, during and after real runs."""
+
+import copy
+import os
+import re
+import signal
+import subprocess
+import sys
+import time
+
+import pytest
+
+from everypoint.base.artifacts.runs.fit_log import load_rows
+from everypoint.interfaces.commands.run.status import status
+from tests.unit.supervision.long_tracks.made import small
+from tests.workflow.conftest import TINY, add_scene
+
+pytestmark = pytest.mark.slow
+ENDLESS = {"steps": 10**6, "score_every": 5, "log_every": 5}
+
+
+def shown(workflow):
+    return re.sub(" +", " ", status(workflow.results, everything=True))
+
+
+def watch_and_stop(workflow, link):
+    """The status once a fit shows its snapshots and its curve. Ctrl-C then stops the run."""
+    driver = subprocess.Popen(  # a real interpreter, since Ctrl-C would not reach a fork
+        [sys.executable, "-m", "snakemake", *workflow.arguments()],
+        cwd=workflow.folder,
+        process_group=0,
+        preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL),  # a background job inherits that it is ignored
+    )
+    try:
+        while not (len(list(link.glob("snapshots/[!.]*.png"))) > 1 and (link / "train.jsonl").exists()):
+            assert driver.poll() is None, workflow.logs()
+            time.sleep(0.1)
+        assert load_rows(link / "train.jsonl")[0]["step"] == 5
+        return shown(workflow)
+    finally:
+        os.killpg(driver.pid, signal.SIGINT)
+        driver.wait()
+
+
+def test_a_finished_a_running_and_an_interrupted_run(workspace):
+    workflow = workspace(methods=["motion-model"])
+    add_scene(workflow.videos, "clip")
+    add_scene(workflow.videos, "short", frames=2)
+    (workflow.videos / "short/00001.png").write_bytes(b"no image")
+    assert workflow.run().code == 1
+    text, model = shown(workflow), (path := workflow.results / "clip/optimize/motion-model/model.pt").read_bytes()
+    assert "Videos done: 1 of 2." in text
+    assert re.search(r"clip optimize motion-model 10 steps [\d.]+ px [\d.]+ \(final\)", text)
+    assert re.search(r"\n1 failed: frames 1\n(.*\n)+ short, frames: .*00001.png", text)
+
+    overrides = copy.deepcopy(TINY["overrides"])
+    overrides["motion-model"]["optimize"] |= ENDLESS
+    workflow.configure(methods=["motion-model"], overrides=overrides)
+    text = watch_and_stop(workflow, link := path.with_name("in-progress"))
+    assert text.startswith("A run is using")
+    assert re.search(r"clip optimize motion-model \d+ of 1,000,000 steps [\d.]+ px [\d.]+ \d+ (h|min) .* process", text)
+    assert f"Curves and snapshots: {link}" in text
+    assert "are in results/clip/optimize/motion-model/in-progress" in workflow.logs()
+    assert not link.is_symlink()
+    assert "running" not in shown(workflow)
+    assert re.search(r"waiting: (.+\n)+ clip optimize motion-model \d+ of 1,000,000 steps", shown(workflow))
+
+    workflow.configure(methods=["motion-model"])
+    workflow.run()
+    assert "Videos done: 1 of 2." in shown(workflow)
+    assert "clip optimize motion-model 10 steps" in shown(workflow)
+    assert path.read_bytes() == model
+
+
+def test_the_windows_of_a_long_video(workspace):
+    options = small("motion-model", windows={"frames": 8}, optimize=ENDLESS)
+    workflow = workspace(methods=["motion-model"], overrides={"motion-model": options})
+    add_scene(workflow.videos, "clip", frames=14, truth=False)
+    text = watch_and_stop(workflow, link := workflow.results / "clip/optimize/motion-model/in-progress-2of2")
+    assert re.search(r"clip window motion-model 2 of 2 \d+ of 1,000,000 steps [\d.]+ px", text)
+    assert str(link) in text
+    assert not list(link.parent.glob("in-progress*"))
+
+
+def test_shards(workspace):
+    workflow = workspace(methods=["draft"], overrides={}, shards={"size": 2})
+    for name in "abc":
+        add_scene(workflow.videos, name, frames=3, truth=False)
+    workflow.finished()
+    assert "draft: 3 of 3 clips have tracks." in shown(workflow)
+    assert re.findall(r"^\d.*", shown(workflow), re.MULTILINE) == ["3 done: shard 2, report 1"]
