@@ -12,8 +12,9 @@ import pytest
 
 from everypoint.base.artifacts.runs.fit_log import load_rows
 from everypoint.interfaces.commands.run.status import status
+from everypoint.pipeline.plan.display.job_record import read_record
 from tests.unit.supervision.long_tracks.made import small
-from tests.workflow.conftest import TINY, add_scene
+from tests.workflow.conftest import TINY, add_mp4, add_scene, frames_of
 
 pytestmark = pytest.mark.slow
 ENDLESS = {"steps": 10**6, "score_every": 5, "log_every": 5}
@@ -80,6 +81,17 @@ def test_the_windows_of_a_long_video(workspace):
     assert re.search(r"clip window motion-model 2 of 2 \d+ of 1,000,000 steps [\d.]+ px", text)
     assert str(link) in text
     assert not list(link.parent.glob("in-progress*"))
+
+
+def test_jobs_that_appear_after_a_checkpoint(workspace):
+    workflow = workspace(methods=["draft"], overrides={}, frames={"on_cut": "split"})
+    add_mp4(workflow.videos, "clip", frames_of("two_planes", 10), 255 - frames_of("occluder", 10, 1))
+    workflow.finished()
+    assert re.findall(r"^\d+ (\w+): .*tracks 2", shown(workflow), re.MULTILINE) == ["done"]
+    assert "waiting" not in shown(workflow)
+    assert {"clip-shot01/logs/tracks.draft.log", "clip-shot02/logs/frames.log"} < read_record(workflow.results)[
+        0
+    ].keys()
 
 
 def test_shards(workspace):

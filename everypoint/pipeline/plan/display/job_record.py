@@ -24,7 +24,7 @@ class JobRecord(logging.Handler):
         super().__init__()
         self._dag, self._results = dag, results.absolute()
         self._logs: dict[int, str] = {}  # by Snakemake's number; empty for the jobs of other workflows
-        self._waiting: set[str] = set()
+        self._states: dict[str, str | None] = {}  # by log
         with contextlib.suppress(OSError):
             (results / RECORD).unlink()
         self._list_jobs()
@@ -36,20 +36,22 @@ class JobRecord(logging.Handler):
             if number not in self._logs and state == "started":  # a checkpoint has changed the jobs
                 self._list_jobs()
             if log := self._logs.get(number):
-                self._waiting.discard(log)
-                add_to_record(self._results, {log: state})
+                self._record({log: state})
 
     def _list_jobs(self) -> None:
         """Record new jobs as waiting, and remove the waiting ones that the run no longer has."""
-        logs = {
-            self._dag.jobid(job): Path(os.path.relpath(job.log[0], self._results)).as_posix() if rule_of(job) else ""
-            for job in self._dag.needrun_jobs()
-            if job.log or not rule_of(job)
-        }
-        new, dropped = set(logs.values()) - {"", *self._logs.values()}, self._waiting - set(logs.values())
-        self._logs |= logs
-        self._waiting = (self._waiting | new) - dropped
-        add_to_record(self._results, dict.fromkeys(dropped) | dict.fromkeys(sorted(new), "waiting"))
+        jobs = {self._dag.jobid(job): job for job in self._dag.needrun_jobs()}
+        self._logs |= {number: self._log_of(jobs[number]) for number in jobs.keys() - self._logs.keys()}
+        logs = {self._logs[number] for number in jobs} - {""}
+        new, dropped = logs - self._states.keys(), {log for log, of in self._states.items() if of == "waiting"} - logs
+        self._record(dict.fromkeys(dropped) | dict.fromkeys(new, "waiting"))
+
+    def _log_of(self, job: Any) -> str:
+        return Path(os.path.relpath(job.log[0], self._results)).as_posix() if job.log and rule_of(job) else ""
+
+    def _record(self, states: dict[str, str | None]) -> None:
+        self._states |= states
+        add_to_record(self._results, states)
 
 
 def add_to_record(results: Path, changes: dict[str, Any]) -> None:
