@@ -121,11 +121,30 @@ def depths_around(model: VideoModel, xy: np.ndarray, frame: np.ndarray, offsets:
 def map_points(
     model: VideoModel, xy: np.ndarray, z: np.ndarray, i: np.ndarray | int, j: np.ndarray | int
 ) -> tuple[np.ndarray, np.ndarray]:
-    """Index points [..., 2] with depths, carried from frames i to frames j; all broadcast."""
-    shape, parts = np.broadcast_shapes(xy.shape[:-1], z.shape, np.shape(i), np.shape(j)), model.frame_parameters()
-    passes = _passes(model, np.broadcast_to(xy, (*shape, 2)), z.astype(np.float32), i, j)
-    places, depths = zip(*(model.carry(at, of, a, b, parts) for at, of, a, b in passes), strict=True)
+    """Index points [..., 2] with depths, carried from frames i to frames j; all broadcast.
+
+    A point with several frames j enters the canonical space only once.
+    """
+    own, parts = np.broadcast_shapes(xy.shape[:-1], z.shape, np.shape(i)), model.frame_parameters()
+    shape, z = np.broadcast_shapes(own, np.shape(j)), z.astype(np.float32)
+    if shape == own or not _carries_by_canonical(model):
+        passes = _passes(model, np.broadcast_to(xy, (*shape, 2)), z, i, j)
+        found = [model.carry(at, of, a, b, parts) for at, of, a, b in passes]
+    else:
+        passes = _passes(model, np.broadcast_to(xy, (*own, 2)), z, i)
+        points = torch.cat([model.to_canonical(at, of, a, parts) for at, of, a in passes])
+        pairs = np.broadcast_arrays(np.arange(len(points)).reshape(own), j)
+        rows, targets = (
+            upload(of.flatten(), points.device).split(points_at_once(model, points.device)) for of in pairs
+        )
+        found = [model.from_canonical(points[some], b, parts) for some, b in zip(rows, targets, strict=True)]
+    places, depths = zip(*found, strict=True)
     return torch.cat(places).cpu().numpy().reshape(*shape, 2), torch.cat(depths).cpu().numpy().reshape(shape)
+
+
+def _carries_by_canonical(model: VideoModel) -> bool:
+    """Whether ``carry`` comes with a ``to_canonical`` of its own. A plug-in may define or override ``carry`` alone."""
+    return "to_canonical" in next(vars(kind) for kind in type(model).__mro__ if "carry" in vars(kind))
 
 
 def _passes(model: VideoModel, xy: np.ndarray, *others: np.ndarray | int) -> list[tuple[torch.Tensor, ...]]:

@@ -9,7 +9,7 @@ import torch
 
 import everypoint
 from everypoint.errors import InputError, ResourceError
-from everypoint.motion.inference.readout import model_depths
+from everypoint.motion.inference.readout import map_points, model_depths
 from everypoint.pipeline.clip import dense as dense_module
 from tests.unit.motion.checkpoints import VARIANTS, published
 from tests.unit.motion.test_published import video
@@ -55,6 +55,17 @@ def test_an_enlarged_model_of_long_tracks(name, monkeypatch, tmp_path):
     assert 0 < dense.visible[3].mean() < 1
     dense.save(tmp_path / "dense.npz")
     np.testing.assert_array_equal(everypoint.load_dense(tmp_path / "dense.npz").depth, dense.depth)
+
+
+@pytest.mark.parametrize("name", KINDS)
+def test_points_that_enter_the_model_once_arrive_where_it_carries_them(name):
+    network, xy = fit(name).network, np.random.default_rng(0).uniform(5, 100, (50, 2))
+    depths = np.linspace(*network.depth_range, 50)
+    places, z = map_points(network, xy, depths, 1, np.c_[:4])
+    for t in range(4):
+        expected = map_points(network, xy, depths, 1, t)
+        np.testing.assert_allclose(places[t], expected[0], atol=1e-3)
+        np.testing.assert_allclose(z[t], expected[1], atol=1e-5)
 
 
 def test_temporal_windows_of_resized_frames():

@@ -135,7 +135,7 @@ def test_a_stored_or_saved_model_warns_as_the_fresh_one(tmp_path, caplog):
     assert warnings_of(lambda: fit(tmp_path / "b"))[1] == fresh
     assert warnings_of(lambda: everypoint.load_model(tmp_path / "saved.pt"))[1] == fresh
 
-    model.dense(0).save(tmp_path / "dense.npz")
+    model.dense(0, cell=2).save(tmp_path / "dense.npz")
     confidence = everypoint.load_dense(tmp_path / "dense.npz").confidence[1:4]  # in cells of 2 px
     square, background = confidence[:, 12:19, 10:17], confidence[:, 4:28, 34:44]
     assert np.quantile(square, 0.9) < 0.25
