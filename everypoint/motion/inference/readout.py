@@ -91,16 +91,14 @@ def _in_frames(model: VideoModel, anchor: Anchor, targets: range, parts: object)
 @retried
 @torch.no_grad()
 @full_precision()
-def model_depths(model: VideoModel, queries: np.ndarray) -> np.ndarray:
-    """The depths float32 [T, N] of queries [N, 3] (t, x, y index) in all frames."""
-    device, parts = next(model.parameters()).device, model.frame_parameters()
-    found = [np.zeros((model.frames, 0), np.float32)]
+def model_depths(model: VideoModel, queries: np.ndarray, frames: range | None = None) -> np.ndarray:
+    """The depths float32 [F, N] of queries [N, 3] (t, x, y index) in some ``frames``, by default all."""
+    device, parts, frames = next(model.parameters()).device, model.frame_parameters(), frames or range(model.frames)
+    found = [np.zeros((len(frames), 0), np.float32)]
     for some in torch.from_numpy(queries.astype(np.float32)).to(device).split(points_at_once(model, device)):
         frame = some[:, 0].long()
         anchor = model.anchor(some[:, 1:], frame, parts)
-        found.append(
-            torch.stack([model.place(anchor, frame * 0 + t, parts).z for t in range(model.frames)]).cpu().numpy()
-        )
+        found.append(torch.stack([model.place(anchor, frame * 0 + t, parts).z for t in frames]).cpu().numpy())
     return np.hstack(found)
 
 
@@ -113,9 +111,8 @@ def depths_at(model: VideoModel, xy: np.ndarray, frame: np.ndarray) -> np.ndarra
 
 
 def depths_around(model: VideoModel, xy: np.ndarray, frame: np.ndarray, offsets: np.ndarray) -> np.ndarray:
-    """Depths [5, N] that points [N, 2] may have: their own, and quantiles of those at ``offsets`` [K, 2] from them."""
-    around = np.quantile(depths_at(model, xy + offsets[:, None], frame), DEPTH_QUANTILES, axis=0)
-    return np.concatenate([depths_at(model, xy, frame)[None], around])
+    """Depths [4, N] that points [N, 2] may have besides their own: quantiles of those at ``offsets`` [K, 2]."""
+    return np.quantile(depths_at(model, xy + offsets[:, None], frame), DEPTH_QUANTILES, axis=0)
 
 
 @retried
@@ -124,11 +121,30 @@ def depths_around(model: VideoModel, xy: np.ndarray, frame: np.ndarray, offsets:
 def map_points(
     model: VideoModel, xy: np.ndarray, z: np.ndarray, i: np.ndarray | int, j: np.ndarray | int
 ) -> tuple[np.ndarray, np.ndarray]:
-    """Index points [..., 2] with depths, carried from frames i to frames j; all broadcast."""
-    shape, parts = np.broadcast_shapes(xy.shape[:-1], z.shape, np.shape(i), np.shape(j)), model.frame_parameters()
-    passes = _passes(model, np.broadcast_to(xy, (*shape, 2)), z.astype(np.float32), i, j)
-    places, depths = zip(*(model.carry(at, of, a, b, parts) for at, of, a, b in passes), strict=True)
+    """Index points [..., 2] with depths, carried from frames i to frames j; all broadcast.
+
+    A point with several frames j enters the canonical space only once.
+    """
+    own, parts = np.broadcast_shapes(xy.shape[:-1], z.shape, np.shape(i)), model.frame_parameters()
+    shape, z = np.broadcast_shapes(own, np.shape(j)), z.astype(np.float32)
+    if shape == own or not _carries_by_canonical(model):
+        passes = _passes(model, np.broadcast_to(xy, (*shape, 2)), z, i, j)
+        found = [model.carry(at, of, a, b, parts) for at, of, a, b in passes]
+    else:
+        passes = _passes(model, np.broadcast_to(xy, (*own, 2)), z, i)
+        points = torch.cat([model.to_canonical(at, of, a, parts) for at, of, a in passes])
+        pairs = np.broadcast_arrays(np.arange(len(points)).reshape(own), j)
+        rows, targets = (
+            upload(of.flatten(), points.device).split(points_at_once(model, points.device)) for of in pairs
+        )
+        found = [model.from_canonical(points[some], b, parts) for some, b in zip(rows, targets, strict=True)]
+    places, depths = zip(*found, strict=True)
     return torch.cat(places).cpu().numpy().reshape(*shape, 2), torch.cat(depths).cpu().numpy().reshape(shape)
+
+
+def _carries_by_canonical(model: VideoModel) -> bool:
+    """Whether ``carry`` comes with a ``to_canonical`` of its own. A plug-in may define or override ``carry`` alone."""
+    return "to_canonical" in next(vars(kind) for kind in type(model).__mro__ if "carry" in vars(kind))
 
 
 def _passes(model: VideoModel, xy: np.ndarray, *others: np.ndarray | int) -> list[tuple[torch.Tensor, ...]]:
