@@ -14,6 +14,7 @@ from everypoint.base.track_arrays import TracksWithError, batches
 from everypoint.config.cost import POINTS_AT_ONCE
 from everypoint.errors import InputError
 from everypoint.geometry import queries_to_index
+from everypoint.motion.backends.choice import for_inference
 from everypoint.motion.inference.confidence import ConfidenceEstimator
 from everypoint.motion.inference.pixel_map import PixelMap
 from everypoint.motion.inference.readout import model_tracks
@@ -122,7 +123,7 @@ class FittedMap:
         depth = None
         if model.calibrated and choose_depth is not None:
             depth = self._estimator(model).entry_depths if choose_depth else model.depth
-        with torch.autocast(device.type, enabled=False), full_precision():
+        with torch.autocast(device.type, enabled=False), full_precision(), for_inference(model):
             frames = [(given - first).to(device) for given in frames]
             return method(PixelMap(model, self._size, depth), points.to(device), *frames).to(points)
 

@@ -1,7 +1,7 @@
 """What every motion model offers: it anchors a pixel once, places it in any frame, and tells whether it is seen."""
 
 from dataclasses import replace
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, override
 
 import numpy as np
 import torch
@@ -39,7 +39,7 @@ class Transported(NamedTuple):
     """Positions in frame j of points from frame i."""
 
     xy: Tensor  # [N, 2] index coordinates in frame j
-    z: Tensor  # [N] depth in frame j, normalised units, larger is farther
+    z: Tensor  # [N] depth in frame j, in the model's units, larger is farther
 
 
 class VideoModel(nn.Module):
@@ -173,6 +173,7 @@ class CameraCompensation(nn.Module):
         into = np.vstack([np.column_stack([np.diag(scale), -scale * spread.min(0)]), [0, 0, 1]]) @ camera
         self.maps = torch.from_numpy(np.stack([into, np.linalg.inv(into)])[:, :, :2].reshape(2, -1, 6))
 
+    @override
     def forward(self, xy: Tensor, frame: Tensor, back: bool = False, z: Tensor | None = None) -> Tensor:
         """Map index points [N, 2] of frames [N] into the plane, or ``back``. With depths ``z``, apply the paths."""
         if self.maps is None:
@@ -193,6 +194,7 @@ class CameraCompensation(nn.Module):
         before, after = (self.paths.flatten(0, 1)[frame * count + low + k] for k in (0, 1))
         return before.lerp(after, (place - low)[..., None])
 
+    @override
     def _load_from_state_dict(self, state_dict: dict[str, Any], prefix: str, *args: Any, **options: Any) -> None:
         for name, value in list(self._buffers.items()):
             if value is None and prefix + name in state_dict:

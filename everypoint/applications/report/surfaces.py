@@ -5,7 +5,7 @@ import torch
 
 from everypoint.base.artifacts.surfaces import Surfaces, spread_frames
 from everypoint.geometry import cell_centres
-from everypoint.motion.inference.readout import Nearness, depth_map, points_at_once
+from everypoint.motion.inference.readout import Nearness, depth_map, points_at_once, query
 from everypoint.motion.model import VideoModel
 from everypoint.motion.windows import WindowedModel, model_at, nearness_of
 
@@ -27,7 +27,7 @@ def surfaces_of(model: VideoModel | WindowedModel, depth_frames: int) -> Surface
     return Surfaces(shown, depths, first + frames, points, layers)
 
 
-@torch.no_grad()
+@query
 def _canonical_points(model: VideoModel, frame: int, size: tuple[int, int]) -> np.ndarray:
     """The canonical points float32 [h, w, 3] of the surface in each cell of a frame."""
     device, parts = next(model.parameters()).device, model.frame_parameters()

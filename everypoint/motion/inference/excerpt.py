@@ -1,7 +1,7 @@
 """Successive frames of a fitted model as a model of their own, in which tracks cost as little as in a short video."""
 
 from dataclasses import replace
-from typing import Any
+from typing import Any, override
 
 import numpy as np
 from torch import Tensor
@@ -28,23 +28,30 @@ class Excerpt(VideoModel):
                 self.long_tracks = replace(self.long_tracks, key_times=of.key_times - frames.start)
 
     @property
+    @override
     def depth_range(self) -> tuple[float, float]:
         return self.whole.depth_range
 
+    @override
     def frame_parameters(self) -> Any:
         return self.whole.frame_parameters()
 
+    @override
     def anchor(self, xy: Tensor, frame: Tensor, parts: Any) -> Anchor:
         return self.whole.anchor(xy, frame + self._first, parts)
 
+    @override
     def place(self, anchor: Anchor, frame: Tensor, parts: Any) -> Transported:
         return self.whole.place(anchor, frame + self._first, parts)
 
+    @override
     def seen(self, anchor: Anchor, there: Transported, frame: Tensor, parts: Any) -> Tensor:
         return self.whole.seen(anchor, there, frame + self._first, parts)
 
+    @override
     def carry(self, xy: Tensor, depth: Tensor, i: Tensor, j: Tensor, parts: Any) -> Transported:
         return self.whole.carry(xy, depth, i + self._first, j + self._first, parts)
 
+    @override
     def discount(self, visible: np.ndarray, inside: np.ndarray) -> np.ndarray:
         return self.whole.discount(visible, inside)

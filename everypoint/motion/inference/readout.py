@@ -2,6 +2,7 @@
 
 import functools
 from collections.abc import Callable
+from typing import Concatenate
 
 import numpy as np
 import torch
@@ -10,9 +11,10 @@ from everypoint.base.numerics.reproducible import full_precision
 from everypoint.base.numerics.transfers import upload
 from everypoint.base.track_arrays import TrackArrays, batches, empty_tracks
 from everypoint.geometry import cell_centres, inside_index, small_size
+from everypoint.motion.backends.choice import for_inference
 from everypoint.motion.model import Anchor, VideoModel
 
-MEMORY = {"cpu": 2**28, "cuda": 2**32}  # bytes of hidden layers in one pass; see :func:`retried`
+MEMORY = {"cpu": 2**28, "cuda": 2**32}  # bytes of hidden layers in one pass; see :func:`query`
 LEAST_MEMORY = 2**24
 DOWNLOADED_POINTS = 2**21  # positions that stay on the device until the host fetches them together
 LAYERS_ALIVE = 8  # hidden layers and what they are made from that exist at the same time
@@ -26,14 +28,20 @@ def points_at_once(model: VideoModel, device: torch.device) -> int:
     return max(1, MEMORY.get(device.type, MEMORY["cpu"]) // (LAYERS_ALIVE * model.point_bytes))
 
 
-def retried[**Given, Value](function: Callable[Given, Value]) -> Callable[Given, Value]:
-    """Repeat a read-out that ran out of GPU memory, with half of the budget. That holds for later ones too."""
+def query[**Given, Value](
+    function: Callable[Concatenate[VideoModel, Given], Value],
+) -> Callable[Concatenate[VideoModel, Given], Value]:
+    """Run a function of a model on that model's back end, without gradients and in full precision.
+
+    If it runs out of GPU memory, it is repeated with half of the budget. That budget holds for later queries too.
+    """
 
     @functools.wraps(function)
-    def call(*arguments: Given.args, **options: Given.kwargs) -> Value:
+    def call(model: VideoModel, /, *arguments: Given.args, **options: Given.kwargs) -> Value:
         while True:
             try:
-                return function(*arguments, **options)
+                with torch.no_grad(), full_precision(), for_inference(model):
+                    return function(model, *arguments, **options)
             except torch.OutOfMemoryError:
                 if MEMORY["cuda"] <= LEAST_MEMORY:
                     raise
@@ -42,9 +50,7 @@ def retried[**Given, Value](function: Callable[Given, Value]) -> Callable[Given,
     return call
 
 
-@retried
-@torch.no_grad()
-@full_precision()
+@query
 def model_tracks(model: VideoModel, queries: np.ndarray, frames: range | None = None) -> TrackArrays:
     """Carry queries [N, 3] (t, x, y index) into successive ``frames`` of the model, by default all.
 
@@ -88,9 +94,7 @@ def _in_frames(model: VideoModel, anchor: Anchor, targets: range, parts: object)
     return torch.column_stack([there.xy, confidence]).reshape(len(targets), count, 3)
 
 
-@retried
-@torch.no_grad()
-@full_precision()
+@query
 def model_depths(model: VideoModel, queries: np.ndarray, frames: range | None = None) -> np.ndarray:
     """The depths float32 [F, N] of queries [N, 3] (t, x, y index) in some ``frames``, by default all."""
     device, parts, frames = next(model.parameters()).device, model.frame_parameters(), frames or range(model.frames)
@@ -102,9 +106,7 @@ def model_depths(model: VideoModel, queries: np.ndarray, frames: range | None = 
     return np.hstack(found)
 
 
-@retried
-@torch.no_grad()
-@full_precision()
+@query
 def depths_at(model: VideoModel, xy: np.ndarray, frame: np.ndarray) -> np.ndarray:
     """The depths [...] at index points [..., 2] of frames, which broadcast."""
     return torch.cat([model.depth(*given) for given in _passes(model, xy, frame)]).cpu().numpy().reshape(xy.shape[:-1])
@@ -115,9 +117,7 @@ def depths_around(model: VideoModel, xy: np.ndarray, frame: np.ndarray, offsets:
     return np.quantile(depths_at(model, xy + offsets[:, None], frame), DEPTH_QUANTILES, axis=0)
 
 
-@retried
-@torch.no_grad()
-@full_precision()
+@query
 def map_points(
     model: VideoModel, xy: np.ndarray, z: np.ndarray, i: np.ndarray | int, j: np.ndarray | int
 ) -> tuple[np.ndarray, np.ndarray]:
@@ -154,9 +154,7 @@ def _passes(model: VideoModel, xy: np.ndarray, *others: np.ndarray | int) -> lis
     return list(zip(*(upload(of.copy(), device).split(points_at_once(model, device)) for of in flat), strict=True))
 
 
-@retried
-@torch.no_grad()
-@full_precision()
+@query
 def depth_map(model: VideoModel, frame: int, size: tuple[int, int], *, colour: bool = False) -> np.ndarray:
     """Depths float32 [h, w] of cells that tile a frame; larger is farther. With ``colour``, their colours [h, w, 3]."""
     device, values = next(model.parameters()).device, model.colour if colour else model.guide or model.depth

@@ -1,6 +1,7 @@
 """Gives the tracks of a model to the selection of ``quick``, with the candidates that compete with them."""
 
 from dataclasses import replace
+from typing import override
 
 import numpy as np
 
@@ -51,6 +52,7 @@ class ModelSelection(Selection):
         neighbours = neighbours.with_cues({"visible share": 4 * votes.support.T - 2})
         return self._sources.propose(queries, [track, by_templates(fits), neighbours, at_rest(queries, len(is_exact))])
 
+    @override
     def rate(self, proposal: Proposal) -> RatedCandidates:
         """The ratings of a proposal. The track's threshold of visibility holds for all candidates but the rivals."""
         rated = super().rate(proposal)

@@ -3,7 +3,7 @@
 import logging
 import math
 import time
-from typing import Any
+from typing import Any, override
 
 import torch
 from torch import Tensor
@@ -52,6 +52,7 @@ class Fitting(Loop):
         if names := trainer.plugins.in_step:
             self.rate_option += f", or check the values and gradients of the plug-in {' and '.join(names)}"
 
+    @override
     def resume(self) -> None:
         """Run the steps that are left, and again after each collapse. Raises :class:`TrainingError` if that fails."""
         with linked(self.folder):
@@ -69,11 +70,13 @@ class Fitting(Loop):
         logger.info("%s: returning to step %d with half of the learning rates", cause, step)
         self.checkpoints.save(step, self._good | {RETRIES: self._retries + 1})
 
+    @override
     def require_finite(self, finite: bool, step: int) -> None:
         """Count values that are not finite as a collapse."""
         if not finite:
             raise CollapseError("the loss or a weight is not finite")
 
+    @override
     def start(self, done: int, state: dict[str, Any]) -> None:
         """Restore the loop's state, or measure the untrained model. It also runs after each collapse."""
         self._sums = {name: value.to(self.trainer.device) for name, value in state.get("sums", {}).items()}
@@ -99,6 +102,7 @@ class Fitting(Loop):
         )
         self._log_progress()
 
+    @override
     def state(self) -> dict[str, Any]:
         self.require_finite(all(map(math.isfinite, self._sums.values())), self._progress.done)
         return self._own_state() | {"last_good": self._good}
@@ -112,6 +116,7 @@ class Fitting(Loop):
         """The content of a checkpoint after ``step`` steps. A GPU keeps it, since a download would idle it."""
         return _copied(self.trainer.state() | self._own_state()) | {"step": step, "rows": list(self.rows)}
 
+    @override
     def step(self, step: int) -> bool:
         if self.rows and (self._is_out_of_time(self.rows[-1]["seconds"]) or self._is_stuck()):  # rows survive a resume
             self._show_pictures(step - 1, self.rows[-1]["seconds"], forced=True)
