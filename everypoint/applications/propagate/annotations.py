@@ -42,7 +42,7 @@ class Annotations(NamedTuple):
 
 def read_painted(folder: Path, meta: VideoMeta, *, shot: bool = False) -> Annotations:
     """The layers of a folder ``NAME.paint``. A ``shot`` takes those of its own frames, and may have none."""
-    used = frames_in_use(meta)
+    used = meta.used_range
     layers = [layer for layer in read_layers(folder) if not shot or used[0] <= layer.frame <= used[-1]]
     in_use({layer.frame: Path(layer.name) for layer in layers}, meta)  # which warns of the others
     found = []
@@ -100,7 +100,7 @@ def by_name(paths: Sequence[Path], meta: VideoMeta, entry: Entry | None) -> dict
 
 def in_use(files: Mapping[int, Path], meta: VideoMeta) -> dict[int, Picture]:
     """Files by frame in use instead of by frame of the source. Raises :class:`InputError` if that leaves none."""
-    used = frames_in_use(meta)
+    used = meta.used_range
     if unused := [frame for frame in files if frame not in used]:
         steps = f" in steps of {used.step}" if used.step > 1 else ""
         why = f"those from {used[0]} to {used[-1]}{steps} are in use, counted from 0"
@@ -108,11 +108,6 @@ def in_use(files: Mapping[int, Path], meta: VideoMeta) -> dict[int, Picture]:
             raise InputError(f"{meta.name} has no frame {unused[0]}", why)
         log.warning("skipped %s: of the frames, %s", shown(some([files[frame].name for frame in unused], 3)), why)
     return {used.index(frame): file for frame, file in files.items() if frame in used}
-
-
-def frames_in_use(meta: VideoMeta) -> range:
-    """The source's frame numbers of the frames in use."""
-    return range(meta.start, meta.start + meta.stride * meta.frames, meta.stride)
 
 
 def _paint(image: Stored, meta: VideoMeta) -> np.ndarray:

@@ -70,7 +70,7 @@ def objects_of(marks: Sequence[Mark], drawn: Mapping[int, np.ndarray], meta: Vid
 
     Raises :class:`InputError` for a mark outside the frame or the video, or if the stride skips a whole object.
     """
-    used = range(meta.start, meta.start + meta.stride * meta.frames, meta.stride)
+    used = meta.used_range
     masks: dict[str, dict[int, Prompt]] = {}
     for t, labels in sorted(drawn.items(), key=lambda image: not image[1].any()):
         for name in map(str, np.unique(labels[labels > 0])[: MOST_OBJECTS + 1] if labels.any() else list(masks)):

@@ -99,6 +99,11 @@ class VideoMeta:
         return self.original_height, self.original_width
 
     @property
+    def used_range(self) -> range:
+        """The source's frame numbers of the frames in use."""
+        return range(self.start, self.start + self.stride * self.frames, self.stride)
+
+    @property
     def shrunk(self) -> bool:
         """Whether the source has details that the working size has lost; a few pixels more are none."""
         return max(self.original_height / self.height, self.original_width / self.width) > 1.1

@@ -60,7 +60,7 @@ class TableEditor:
     """
 
     def __init__(self, table: Table, meta: VideoMeta) -> None:
-        self._meta, self._used = meta, range(meta.start, meta.start + meta.frames * meta.stride, meta.stride)
+        self._meta, self._used = meta, meta.used_range
         self._table, _ = table.with_columns("id", "visible")
         columns, labels, roles = _columns_of(self._table), read_rows(table), roles_in(table)
         by_line = {line: Row(dict(zip(columns, cells, strict=False))) for line, cells in table.rows()}

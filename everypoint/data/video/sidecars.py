@@ -29,11 +29,6 @@ def used_frames(meta: VideoMeta) -> np.ndarray:
     return meta.start + meta.stride * np.arange(meta.frames)
 
 
-def used_range(meta: VideoMeta) -> range:
-    """The same as a range."""
-    return range(meta.start, meta.start + meta.stride * meta.frames, meta.stride)
-
-
 def read_annotations(entry: Entry, meta: VideoMeta) -> tuple[np.ndarray, np.ndarray]:
     """The ground truth at the frames in use.
 
@@ -45,7 +40,7 @@ def read_annotations(entry: Entry, meta: VideoMeta) -> tuple[np.ndarray, np.ndar
         InputError: the arrays are damaged, have a wrong shape, or do not cover all frames in use.
     """
     if reader := reader_of(entry):
-        return scored_labels(reader, entry, used_range(meta), meta.original_size).annotations(meta.original_size)
+        return scored_labels(reader, entry, meta.used_range, meta.original_size).annotations(meta.original_size)
     if entry.kind == "tapvid":
         item = load_item(entry.path, entry.key)
         name, points, occluded = f"entry {shown(entry.key)} of {shown(entry.path.name)}", item.points, item.occluded

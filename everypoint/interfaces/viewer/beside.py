@@ -22,7 +22,7 @@ def carried_data(video: Opened) -> dict[str, Any]:
     labels, meta = video.work.points.labels(), video.meta
     if labels is None or video.video.entry is None:
         return {"points": [], "note": ""}
-    used = range(meta.start, meta.start + meta.frames * meta.stride, meta.stride)
+    used = meta.used_range
     saved = {name: of for name, of in places_of(labels).items() if not any(p.visible and p.t in used for p in of)}
     known = with_kept(video.tracks.saved_tracks, saved, meta)
     found = carried(video.video.entry, meta, known)

@@ -36,16 +36,16 @@ def marked_objects(
 
     Raises :class:`InputError` for those that do not fit the video, and if there must be ``some`` but are none.
     """
-    from everypoint.applications.propagate.annotations import by_name, frames_in_use, in_use, read_annotations
+    from everypoint.applications.propagate.annotations import by_name, in_use, read_annotations
     from everypoint.applications.segmentation.prompts import objects_of
 
     if isinstance(masks, (str, os.PathLike)):
         files = by_name([Path(masks)], meta, entry)
-        masks = in_use(files, meta) if some or files.keys() & set(frames_in_use(meta)) else None
+        masks = in_use(files, meta) if some or files.keys() & set(meta.used_range) else None
     pictures = masks if isinstance(masks, Mapping) else {0: masks}
     drawn = {} if masks is None else read_annotations(pictures, meta, mask=True).images
     source = entry and source_sizes([entry])[entry.name]
-    found = objects_of(marks, drawn, meta, max(source.frames if source else 0, frames_in_use(meta)[-1] + 1))
+    found = objects_of(marks, drawn, meta, max(source.frames if source else 0, meta.used_range[-1] + 1))
     if some and not found:
         raise InputError(f"no object is marked in the frames of {meta.name} that are in use", cure="click one")
     return found

@@ -117,12 +117,11 @@ def _write_dataset(
     reader: Reader, entry: Entry, meta: VideoMeta, options: EvaluateOptions, folder: Path, grid: QuerySet | None
 ) -> None:
     """The files of :func:`run` for a clip of a data set. Its own metrics get its labels, as arrays ``labels/NAME``."""
-    from everypoint.data.video.sidecars import used_range
     from everypoint.evaluate.datasets import dataset_queries
     from everypoint.evaluate.protocol import queries_from_annotations
 
     size = meta.original_size
-    labels = scored_labels(reader, entry, used_range(meta), size)
+    labels = scored_labels(reader, entry, meta.used_range, size)
     (points, occluded), own = labels.annotations(size), {}
     if reader.has_own_metrics and options.is_default:
         sampled = dataset_queries(labels, size)

@@ -58,7 +58,7 @@ class PaintTool:
         kept: Kept,
         objects: ObjectTool,
     ) -> None:
-        self._used = range(meta.start, meta.start + meta.stride * meta.frames, meta.stride)
+        self._used = meta.used_range
         self._video = video
         self._meta = meta
         self._work = work

@@ -6,7 +6,7 @@ from typing import Any, cast
 
 import numpy as np
 
-from everypoint.applications.propagate.annotations import Annotations, PlacedLayer, frames_in_use
+from everypoint.applications.propagate.annotations import Annotations, PlacedLayer
 from everypoint.applications.propagate.layers import Layer
 from everypoint.applications.propagate.result import Propagated
 from everypoint.applications.segmentation.objects import Objects
@@ -35,6 +35,6 @@ def clip_with_model(footage: Footage, name: str, path: Path, kept: Kept, objects
 
 def carried(clip: Clip, layer: Layer, image: np.ndarray, objects: Objects | None) -> Propagated:
     """A layer in all frames, from its ``image`` of the frame's size."""
-    t = frames_in_use(clip.meta).index(layer.frame)
+    t = clip.meta.used_range.index(layer.frame)
     given = Annotations({t: image}, paint=True, layers=[PlacedLayer(t, image, layer.changes)])
     return clip.carry(given, clip.footage.config.paint, objects)

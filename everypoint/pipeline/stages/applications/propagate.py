@@ -50,14 +50,7 @@ def run(
 
     Each layer of paint is also saved by itself in the video's folder of ``results``, for the viewer.
     """
-    from everypoint.applications.propagate.annotations import (
-        PlacedLayer,
-        by_name,
-        frames_in_use,
-        in_use,
-        read_images,
-        read_painted,
-    )
+    from everypoint.applications.propagate.annotations import PlacedLayer, by_name, in_use, read_images, read_painted
     from everypoint.applications.propagate.result import Propagated
     from everypoint.applications.propagate.stored import RenderedLayer, layer_digest, save_rendered
 
@@ -65,7 +58,7 @@ def run(
     keys: dict[str, Any] = {"objects": segmentation or {}, "paint": paint}
     footage = job_footage(footage, meta, frames, entry, resized=resized, device=device, **keys)
     video = footage.meta
-    path, used = cast(Path, entry.propagate), frames_in_use(video)
+    path, used = cast(Path, entry.propagate), video.used_range
     with notes.warnings() as remarks:
         if has_layers(path):
             given = read_painted(path, video, shot=bool(shot))
