@@ -17,18 +17,10 @@ def in_use(bundled: Path) -> Path:
     return trained if trained.exists() or ONLY in os.environ else bundled
 
 
-def replaced_from(folder: Path) -> contextlib.AbstractContextManager[None]:
-    """Prefer the weights in a folder within the block, also in the processes that it starts."""
-    return _with_variables({VARIABLE: str(folder.resolve())})
-
-
-def only_from(folder: Path) -> contextlib.AbstractContextManager[None]:
-    """Like :func:`replaced_from`, but no bundled file stands in for a missing one."""
-    return _with_variables({VARIABLE: str(folder.resolve()), ONLY: "1"})
-
-
 @contextlib.contextmanager
-def _with_variables(values: dict[str, str]) -> Iterator[None]:
+def only_from(folder: Path) -> Iterator[None]:
+    """Use only the weights in a folder within the block, also in the processes that it starts."""
+    values = {VARIABLE: str(folder.resolve()), ONLY: "1"}
     before = {name: os.environ[name] for name in values if name in os.environ}
     os.environ.update(values)
     try:

@@ -6,7 +6,7 @@ import numpy as np
 
 from everypoint.applications.measure.plane import Plane
 from everypoint.applications.measure.units import pixel_aspect
-from everypoint.base.artifacts.rates import as_played, start_time
+from everypoint.base.artifacts.rates import as_played
 from everypoint.base.artifacts.stored_tracks import Tracks
 
 _SCRIPT = '''"""Point tracks for Blender. Open the video in a Movie Clip editor, then run this in the text editor.
@@ -111,7 +111,7 @@ def markers_of(tracks: Tracks, first: int = 1) -> str:
         entries.append(f"    ({str(name)!a}, [\n{lines}    ]),\n")  # the name as a safe literal
     shown = {}
     if times := tracks.meta.get("times"):
-        begin, lasts = start_time(tracks) + np.array(times), np.diff(times) / int(tracks.meta.get("stride", 1))
+        begin, lasts = tracks.start_time + np.array(times), np.diff(times) / int(tracks.meta.get("stride", 1))
         spans = np.column_stack([begin, begin + np.append(lasts, lasts[-1])]).round(6)
         shown = dict(zip(numbers.tolist(), spans.tolist(), strict=True))
     script = _SCRIPT.format(height=height, width=width, tracks="".join(entries), first=int(first), shown=shown)

@@ -27,7 +27,7 @@ def as_played(tracks: Tracks) -> Tracks:
         meta = {name: value for name, value in meta.items() if name not in ("times", "start_time")}
     elif "times" in meta:
         meta["times"] = [time * tracks.fps / fps for time in meta["times"]]
-        meta["start_time"] = start_time(tracks) * tracks.fps / fps
+        meta["start_time"] = tracks.start_time * tracks.fps / fps
     return dataclasses.replace(tracks, fps=fps, meta=meta)
 
 
@@ -44,7 +44,7 @@ def played(tracks: Tracks) -> tuple[float, np.ndarray, np.ndarray]:
     rate = steady_rate(times)
     places = np.ceil(np.array(times) * rate - EARLY).astype(int)
     numbers = np.unique(places) if stride > 1 else np.arange(places[-1] + 1)
-    return rate, round(start_time(tracks) * rate) + numbers, np.searchsorted(places, numbers, side="right") - 1
+    return rate, round(tracks.start_time * rate) + numbers, np.searchsorted(places, numbers, side="right") - 1
 
 
 def steady(tracks: Tracks) -> Tracks:
@@ -60,11 +60,6 @@ def steady(tracks: Tracks) -> Tracks:
     parts["xy"][between], parts["visible"][between] = np.nan, False
     meta = {name: value for name, value in tracks.meta.items() if name != "times"}
     return dataclasses.replace(tracks, **parts, fps=rate, meta=meta | {"start": int(numbers[0]), "stride": 1})
-
-
-def start_time(tracks: Tracks) -> float:
-    """Seconds of the first tracked frame in the video."""
-    return tracks.start_time
 
 
 def advice(times: Sequence[float]) -> str:

@@ -174,9 +174,6 @@ class LiveFlows:
             return self.held.flow(number)
         found = self._session.coarse(source, target, self._coarse)
         if number is not None:
-            self._hold(number, found)
+            self.computed += 1
+            self.held.put(number, found)
         return found
-
-    def _hold(self, number: int, flow: CoarseFlow) -> None:
-        self.computed += 1
-        self.held.put(number, flow)

@@ -51,16 +51,14 @@ class Level(Protocol):
 
 
 class HeldLevel:
-    """A level whose correlations are stored: with whole targets, or with their cells from ``corner`` [B, 2] on."""
+    """A level whose correlations are stored."""
 
-    def __init__(self, volume: Tensor, radius: int, *, border: bool = False, corner: Tensor | None = None) -> None:
-        self.volume, self.border, self.corner = volume, border, corner  # volume: [B * h * w, 1, hl, wl]
+    def __init__(self, volume: Tensor, radius: int, *, border: bool = False) -> None:
+        self.volume, self.border = volume, border  # volume: [B * h * w, 1, hl, wl]
         self.offsets = _offsets(radius, volume.device)
 
     def windows(self, centres: Tensor) -> Tensor:
         """See :class:`Level`."""
-        if self.corner is not None:
-            centres = centres - self.corner[:, None, None]
         found = _sample(self.volume, centres.reshape(-1, 2), self.offsets, self.border)
         return found.reshape(*centres.shape[:3], -1)
 

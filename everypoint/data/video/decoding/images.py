@@ -48,19 +48,18 @@ def decode_raw(data: bytes, name: str, *, any_type: bool = False, is_drawing: bo
     return pixels if is_jpeg else turned(pixels, orientation(data))  # OpenCV has turned a JPEG
 
 
-def levels_of(images: Sequence[np.ndarray], step: int = 1, *, with_defects: bool = False) -> tuple[float, float] | None:
+def levels_of(images: Sequence[np.ndarray], step: int = 1) -> tuple[float, float] | None:
     """The range of uint16 or float32 images [H, W, C] that becomes 0..255; None for the full one of 16 bits.
 
     Cameras with 12 bits and microscopes use a small part of the range, of which 8 bits would leave a few steps of grey.
-    Every ``step``-th value counts. Defective pixels do not if they would double the range, unless ``with_defects``.
+    Every ``step``-th value counts. Defective pixels do not if they would double the range.
     """
     images = [image[..., :3] for image in images if image.shape == images[0].shape]
     values = np.concatenate([image.ravel()[::step] for image in images])
     low, high = _range_of(values)
-    if not with_defects:
-        is_defect = np.concatenate([found.ravel()[::step] for found in _defects(images, values[values != 0])])
-        scene = _range_of(values[~is_defect])
-        low, high = scene if 2 * (scene[1] - scene[0]) < high - low else (low, high)
+    is_defect = np.concatenate([found.ravel()[::step] for found in _defects(images, values[values != 0])])
+    scene = _range_of(values[~is_defect])
+    low, high = scene if 2 * (scene[1] - scene[0]) < high - low else (low, high)
     if values.dtype != np.uint16:
         margin = 0.1 * (high - low) or 1
         return low - margin, high + margin

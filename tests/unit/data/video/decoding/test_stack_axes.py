@@ -239,12 +239,14 @@ def test_defective_pixels_do_not_flatten_the_contrast(tmp_path, defect):
 
 
 @pytest.mark.parametrize("speed", [0, 3])
-def test_small_bright_objects_are_no_defects(speed):
+def test_small_bright_objects_are_no_defects(speed, monkeypatch):
     t, y, x = np.indices((5, 64, 64))
     cells = 100 + 3000 * np.exp(-((x - 20 - speed * t) ** 2 + (y - 30) ** 2) / 8)
     images = list(np.random.default_rng(0).poisson(cells).astype(np.uint16)[..., None])
-    assert levels_of(images) == levels_of(images, with_defects=True)
-    assert levels_of(images)[1] > 2500
+    levels = levels_of(images)
+    assert levels[1] > 2500
+    monkeypatch.setattr("everypoint.data.video.decoding.images._defects", lambda *_: np.zeros(cells.shape, bool))
+    assert levels == levels_of(images)
 
 
 def with_clean_aperture(path, size):
