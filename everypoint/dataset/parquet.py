@@ -11,7 +11,7 @@ import pyarrow.parquet as pq
 
 from everypoint.base.artifacts import atomic
 from everypoint.dataset.layout import SCHEMA_VERSION
-from everypoint.errors import ArtifactError, shown
+from everypoint.errors import ArtifactError, first_line, shown
 
 KEY = b"everypoint"  # in the metadata of a file
 
@@ -33,7 +33,7 @@ def reading(path: Path, dictionaries: list[str] | None = None) -> Iterator[tuple
     except PermissionError as error:
         raise ArtifactError(f"{shown(path)} cannot be read", str(error), "check its permissions") from error
     except (pa.ArrowInvalid, OSError, KeyError, ValueError) as error:
-        why = shown(str(error).partition("\n")[0])
+        why = shown(first_line(error))
         raise ArtifactError(f"{shown(path)} is damaged", why, "delete it and run the workflow again") from error
 
 

@@ -25,7 +25,7 @@ from typing import Any, BinaryIO
 
 import numpy as np
 
-from everypoint.base.artifacts.read_errors import retried
+from everypoint.base.artifacts.read_errors import os_error_behind, retried
 from everypoint.base.host import system
 from everypoint.errors import ArtifactError, InputError, ResourceError, shown
 
@@ -76,7 +76,7 @@ def atomic_path(final: str | os.PathLike[str]) -> Iterator[Path]:
         system.patiently(_replace, temporary, final)
         _sync_folder(final.parent)
     except (OSError, RuntimeError) as error:
-        cause = _os_error(error)
+        cause = os_error_behind(error)  # torch.save wraps it in a RuntimeError, if it was given an open file
         if cause is None or not _is_about(cause, final, temporary):
             raise
         raise disk_error(final, cause) from error
@@ -113,14 +113,6 @@ def _replace(new: Path, final: Path) -> None:
             raise
         with contextlib.suppress(OSError):  # else it is left to sweep_stale
             old.unlink()
-
-
-def _os_error(error: OSError | RuntimeError) -> OSError | None:
-    """The failed write behind an error. torch.save wraps it in a RuntimeError, if it was given an open file."""
-    cause: BaseException | None = error
-    while cause is not None and not isinstance(cause, OSError):
-        cause = cause.__cause__ or cause.__context__
-    return cause
 
 
 def _is_about(error: OSError, final: Path, temporary: Path) -> bool:

@@ -36,6 +36,11 @@ def causes_of(error: BaseException | None) -> Iterator[BaseException]:
         error = error.__cause__ or error.__context__
 
 
+def os_error_behind(error: BaseException) -> OSError | None:
+    """The first error of the system among an error and its causes."""
+    return next((cause for cause in causes_of(error) if isinstance(cause, OSError)), None)
+
+
 def _transient_cause(error: BaseException) -> OSError | None:
     for cause in causes_of(error):
         if isinstance(cause, OSError) and (

@@ -173,8 +173,9 @@ def stored_objects(video: Video) -> Path | None:
         return listing
     if entry.kind == "tapvid" or entry.drawn_objects or not is_missing(marks_file(entry)):
         return None
-    marked = {mark.object for mark in segmented_marks(video)}
-    return listing if any(row["name"] not in marked for row in _objects_of(video).get("objects", ())) else None
+    recorded = _objects_of(video)
+    marked = {mark["object"] for mark in recorded.get("marks", ())}
+    return listing if any(row["name"] not in marked for row in recorded.get("objects", ())) else None
 
 
 def _objects_of(video: Video) -> dict[str, Any]:

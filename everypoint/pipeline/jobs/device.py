@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from everypoint.base.artifacts.runs import events
-from everypoint.errors import ResourceError
+from everypoint.errors import ResourceError, first_line
 from everypoint.pipeline.jobs import memory, slurm
 from everypoint.pipeline.jobs.devices import STAND_INS, VISIBLE, claim, claimable, driver_version, locked, present
 from everypoint.pipeline.jobs.gpu_requests import NEEDED_GPUS, requested_gpus
@@ -169,7 +169,7 @@ def _failure_on_gpu(device: str = "cuda") -> GpuFault | None:
         # A GPU that others have filled is no reason to spend days on the CPU, but a cluster has other nodes.
         if memory.shortage(error, "") and not slurm.has_gpu():
             return None
-        cause = str(error).strip().partition("\n")[0].rstrip(".")
+        cause = first_line(error).rstrip(".")
         if "no kernel image" not in cause:
             return GpuFault(cause, TRY_ANOTHER)
         cure = (

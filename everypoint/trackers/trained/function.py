@@ -4,10 +4,10 @@ import functools
 from collections.abc import Callable
 from typing import Any
 
-import cv2
 import numpy as np
 
 from everypoint.base.track_arrays import TrackArrays
+from everypoint.data.video.decoding.pixels import resize_frame
 from everypoint.geometry import index_to_raster, raster_to_index, scale_index
 from everypoint.plugins import Tracker
 from everypoint.trackers.trained.calls import calls_of
@@ -78,15 +78,7 @@ class FunctionTracker:
         return frames
 
     def _input_frame(self, t: int) -> np.ndarray:
-        return resized(self._frames[t], self._input_size)
-
-
-def resized(frame: np.ndarray, size: tuple[int, int]) -> np.ndarray:
-    """A copy of a frame at ``size`` (H, W)."""
-    height, width = size
-    # Only INTER_AREA shrinks without aliasing, but it cannot also enlarge the other axis.
-    shrunk = cv2.resize(frame, (min(width, frame.shape[1]), min(height, frame.shape[0])), interpolation=cv2.INTER_AREA)
-    return cv2.resize(shrunk, (width, height), interpolation=cv2.INTER_LINEAR)
+        return np.array(resize_frame(self._frames[t], self._input_size), order="C")  # a copy, even at equal size
 
 
 def _hold_lost_points(xy: np.ndarray, times: np.ndarray) -> None:

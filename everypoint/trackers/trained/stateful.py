@@ -9,10 +9,10 @@ from typing import Any
 import numpy as np
 
 from everypoint.base.track_arrays import batches
+from everypoint.data.video.decoding.pixels import resize_frame
 from everypoint.geometry import inside_index, scale_index
 from everypoint.plugins import Tracker
 from everypoint.trackers.causal import Estimates
-from everypoint.trackers.trained.function import resized
 from everypoint.trackers.trained.validation import validated, validated_step
 
 MANY_STATES = 16  # of one stream, at which its user is warned
@@ -72,7 +72,7 @@ class StreamedFunction:
         self._size = frame.shape[:2]
         if not self._frames:
             self._input_size = self._traits.size or self._size
-        self._frames.append(resized(frame, self._input_size))
+        self._frames.append(np.array(resize_frame(frame, self._input_size), order="C"))  # the caller may reuse it
         for group in self._groups:
             self._advance(group, self._frames[-1])
 

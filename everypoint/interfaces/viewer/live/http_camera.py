@@ -8,6 +8,7 @@ from collections.abc import Iterator
 
 import httpx2
 
+from everypoint.base.artifacts.read_errors import os_error_behind
 from everypoint.errors import InputError
 from everypoint.interfaces.viewer.live.base import LoginError
 
@@ -107,9 +108,7 @@ def _status_text(response: httpx2.Response) -> str:
 
 def _explained(error: BaseException) -> tuple[str, str]:
     """Why a request has failed, and what to do."""
-    cause: BaseException | None = error
-    while cause is not None and not isinstance(cause, OSError):
-        cause = cause.__cause__ or cause.__context__
+    cause = os_error_behind(error)
     if isinstance(cause, ssl.SSLCertVerificationError):
         cure = "use its rtsp:// address, or set SSL_CERT_FILE to its certificate or to that of its authority"
         return "its certificate is not trusted, perhaps because it is self-signed", cure

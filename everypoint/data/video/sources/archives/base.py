@@ -8,7 +8,7 @@ import numpy as np
 
 from everypoint.data.video.sources.listing import Listing
 from everypoint.data.video.sources.names import Kind
-from everypoint.errors import InputError, shown
+from everypoint.errors import InputError, first_line, shown
 
 MAX_MEMBERS = 2_000_000  # clips of one container, and files in one tar file
 MAX_BLOCK_BYTES = 2 * 10**9  # of what must be unpacked at once: an HDF5 chunk, a Parquet row group, a file of metadata
@@ -63,5 +63,5 @@ def check_count(path: Path, count: int) -> None:
 
 def unreadable(path: Path, error: Exception) -> InputError:
     """The error for a container that its library cannot read."""
-    why = f"it lacks {error}" if isinstance(error, KeyError) else str(error).partition("\n")[0]
+    why = f"it lacks {error}" if isinstance(error, KeyError) else first_line(error)
     return InputError(f"{shown(path)} cannot be read", shown(why), "repair it or download it again")
