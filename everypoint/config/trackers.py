@@ -77,6 +77,11 @@ class Preset(Options):
         return False
 
     @property
+    def has_dense(self) -> bool:
+        """Whether it can track every pixel."""
+        return self.propagates or self.reads_checkpoint
+
+    @property
     def propagates(self) -> bool:
         """Whether it can carry masks and paint, for which it needs a motion model or dense tracks."""
         return self.follows_all or self.fits_model or self.grows

@@ -124,7 +124,7 @@ def idle_options(config: Config, runs: Mapping[str, Run]) -> Iterator[str]:
     if config.seeds and not any(run.preset.fits_model for run in runs.values()):
         yield "seeds has no effect: only motion models depend on a seed."
     dense = (config.dense.methods or methods) if config.dense.frames else ()
-    if unable := [name for name, run in methods.items() if name in dense and not run.preset.propagates]:
+    if unable := [name for name, run in methods.items() if name in dense and not run.preset.has_dense]:
         yield f"dense.frames has no effect on {', '.join(unable)}: quick and the motion models can track every pixel."
     first: dict[str, str] = {}
     for name, run in methods.items():

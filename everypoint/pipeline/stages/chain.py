@@ -272,7 +272,7 @@ class Chain:
             yield self._step("pseudo_depth", name, model=model)
         if model and self._video.is_pictured and name == self._first_seed(run.method):
             yield self._step("surfaces", name, model=model, depth_frames=config.figures.frames)
-        if config.dense.frames and run.preset.propagates and run.method in (config.dense.methods or [run.method]):
+        if config.dense.frames and run.preset.has_dense and run.method in (config.dense.methods or [run.method]):
             tracker = self._tracker(name) | {"objects": None}
             yield self._step("dense", name, **tracker, dense=config.dense, seed=self._seed(name))
         if entry.measure or config.measure.model_dump(exclude_defaults=True):
