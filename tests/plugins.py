@@ -1,7 +1,10 @@
-"""Installs plug-ins for a test, among them those that the manual prints."""
+"""Installs plug-ins for a test, among them those that the manual prints, and runs the manual's scripts."""
 
 import os
+import pickle
 import re
+import subprocess
+import sys
 import tomllib
 
 from tests.shared import ROOT
@@ -20,6 +23,18 @@ def install(folder, module, entries=None, group="everypoint"):
 def page_blocks(language, page="plugins.md"):
     """The code blocks of a page of the manual."""
     return re.findall(rf"```{language}\n(.*?)```", (ROOT / "docs" / page).read_text(encoding="utf-8"), re.DOTALL)
+
+
+def run_script(code, folder, *names):
+    """Run ``python example.py`` in a folder, as a reader would; returns its output and the variables of these names.
+
+    Only in a new interpreter is the script the main module, which the workers of a data loader import.
+    """
+    report = f"pickle.dump([{', '.join(names)}], open('variables.pickle', 'wb'))"
+    (folder / "example.py").write_text(f"{code}\nif __name__ == '__main__':\n    import pickle\n    {report}\n")
+    done = subprocess.run([sys.executable, "example.py"], cwd=folder, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout, *pickle.loads((folder / "variables.pickle").read_bytes())
 
 
 def install_page(folder):

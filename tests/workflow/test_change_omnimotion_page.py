@@ -3,9 +3,9 @@
 import csv
 import functools
 import importlib
+import json
 import re
 import runpy
-import sys
 import tomllib
 
 import numpy as np
@@ -15,15 +15,16 @@ import yaml
 
 import everypoint
 from everypoint.config.reading.checking import deep_merge
-from tests.plugins import install, page_blocks
+from tests.plugins import install, page_blocks, run_script
 from tests.shared import ROOT
 from tests.unit.supervision.long_tracks.made import images, small
-from tests.workflow.conftest import sha256
+from tests.workflow.conftest import add_mp4, sha256
 from tests.workflow.test_plugin_page import add_pan
 
 PAGE = "change-omnimotion.md"
 FUNCTIONS, DEPTH_LOSS, SCRIPT = page_blocks("python", PAGE)
 SMALL = small("omnimotion-fast", 6, optimize={"log_every": 2})
+OWN_LOSS = {"optimize": {"extra_losses": {"mine": 0.1}}}
 
 
 def test_the_code_of_every_equation_exists():
@@ -64,18 +65,14 @@ def test_the_functions_are_scored_beside_the_preset_and_fitted_again_after_an_ed
 
 
 @pytest.mark.slow
-def test_the_script_runs(tmp_path, monkeypatch):
-    def small_fit(video, preset, options, fit=everypoint.fit, **others):
-        return fit(images(frames=6), preset, options=deep_merge(SMALL, options), **others)
-
+def test_the_script_runs(tmp_path):
+    add_mp4(tmp_path, "clip", images(frames=6))
     (tmp_path / "my_omni.py").write_text(FUNCTIONS)
-    (tmp_path / "script.py").write_text(SCRIPT)
-    monkeypatch.syspath_prepend(tmp_path)
-    monkeypatch.setattr(everypoint, "fit", small_fit)
-    found = runpy.run_path(str(tmp_path / "script.py"))
-    del sys.modules["my_omni"]
-    assert torch.allclose(found["same"], found["there"], atol=0.01)
-    assert found["xy"].grad.any()
+    script = SCRIPT.replace("options=options", f"options={deep_merge(SMALL, OWN_LOSS)}")
+    assert f"options = {json.dumps(OWN_LOSS)}" in script
+    _, same, there, gradient = run_script(script, tmp_path, "same.detach()", "there.detach()", "xy.grad")
+    assert torch.allclose(same, there, atol=0.01)
+    assert gradient.any()
 
 
 @pytest.mark.slow

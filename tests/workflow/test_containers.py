@@ -1,8 +1,6 @@
 """From a LeRobot folder to batches, as the manual shows; containers with shards, without them and in Python."""
 
 import os
-import re
-import runpy
 
 import numpy as np
 import pandas
@@ -10,9 +8,9 @@ import pytest
 
 import everypoint
 from everypoint.dataset.unpacking import unpack_clip
+from tests.plugins import page_blocks, run_script
 from tests.unit.data.video import containers
 from tests.unit.data.video.clips import pattern
-from tests.workflow.conftest import ROOT
 from tests.workflow.zygote import forking_python
 
 pytestmark = pytest.mark.slow
@@ -23,9 +21,8 @@ EPISODES = [
 
 def test_the_example_and_an_appended_episode(workspace, monkeypatch):
     work = workspace()
-    code = re.findall(r"```python\n(.*?)```", (ROOT / "docs" / "datasets.md").read_text(), re.DOTALL)[1]
+    code = page_blocks("python", "datasets.md")[1]
     assert len(list(filter(None, code.splitlines()))) <= 15
-    (work.folder / "example.py").write_text(code)
     options = "methods: [chain]\nqueries: {grid: 4, every: 1, horizon: 17}\nshards: {overlays: 1}"
     (work.folder / "grids.yaml").write_text(options)
     (command := work.videos / "everypoint").write_text(f'#!/bin/sh\nexec {forking_python()} -m everypoint "$@"\n')
@@ -35,11 +32,11 @@ def test_the_example_and_an_appended_episode(workspace, monkeypatch):
     finished = []
     for episodes in (EPISODES[:2], EPISODES[2:]):
         containers.lerobot_v3(work.folder / "robot", episodes)
-        batch = runpy.run_path("example.py")
+        _, frames, actions, futures = run_script(code, work.folder, "frames", "action", "future")
         finished.append(pandas.read_parquet("results/clips/chain")["finished"].tolist())
     assert finished[1][:4] == finished[0]
-    assert batch["future"].shape == (6 + 7 + 8, 16, 12, 2)
-    for frame, (episode, t), future in zip(batch["frames"], batch["action"].int(), batch["future"]):
+    assert futures.shape == (6 + 7 + 8, 16, 12, 2)
+    for frame, (episode, t), future in zip(frames, actions.int(), futures):
         assert np.array_equal(frame, EPISODES[episode]["top"][t])
         assert float(future[-1, :, 1].median()) == pytest.approx(24 - int(5 + episode - t), abs=0.4)  # under a frame
     assert "data:video/mp4" in (work.results / "report.html").read_text()

@@ -1,8 +1,6 @@
 """Whole runs with shards: the manual's example, and the same tracks as a run per video."""
 
 import os
-import re
-import runpy
 import shutil
 
 import numpy as np
@@ -14,9 +12,10 @@ from everypoint.base.artifacts import atomic
 from everypoint.dataset.unpacking import unpack_clip
 from everypoint.interfaces.viewer.opened import Opened
 from everypoint.interfaces.viewer.videos import find_videos
+from tests.plugins import page_blocks, run_script
 from tests.unit.interfaces.viewer.made import in_a_thread
 from tests.unit.supervision.long_tracks.made import small
-from tests.workflow.conftest import ROOT, add_mp4, add_scene, frames_of, sha256
+from tests.workflow.conftest import add_mp4, add_scene, frames_of, sha256
 from tests.workflow.zygote import forking_python
 
 pytestmark = pytest.mark.slow
@@ -25,7 +24,7 @@ MODEL = "motion-model"
 
 @pytest.fixture(scope="module")
 def example(workspace):
-    """The folder in which the example of the manual has run, and its variables."""
+    """The folder in which the example of the manual has run, and its last batch."""
     work = workspace()
     add_mp4(work.videos, "long", frames_of("two_planes", 8))
     (work.videos / "cut.mp4").write_bytes((work.videos / "long.mp4").read_bytes()[:600])
@@ -33,25 +32,24 @@ def example(workspace):
     rows = "videos/long.mp4;;;;\nvideos/long.mp4;part;2;5;points.csv\nvideos/cut.mp4;;;;\nvideos/gone.mp4;;;;\n"
     (work.folder / "clips.csv").write_text("path;name;start;end;queries\n" + rows)
     (work.folder / "workflow_config.yaml").write_text("queries: {grid: 3}\nshards: {overlays: 1}")
-    code = re.search(r"```python\n(.*?)```", (ROOT / "docs" / "datasets.md").read_text(), re.DOTALL)[1]
+    code = page_blocks("python", "datasets.md")[0]
     assert len(code.splitlines()) <= 15
-    (work.folder / "example.py").write_text(code)
+    assert "num_workers=2" in code
     (command := work.videos / "everypoint").write_text(f'#!/bin/sh\nexec {forking_python()} -m everypoint "$@"\n')
     command.chmod(0o755)
     with pytest.MonkeyPatch.context() as patch:
-        patch.chdir(work.folder)
         patch.setenv("PATH", str(command.parent), prepend=os.pathsep)
-        work.names = runpy.run_path("example.py")
+        _, work.batch = run_script(code, work.folder, "batch")
     return work
 
 
 def test_the_example_goes_from_a_list_to_a_batch(example):
-    batch = example.names["batch"]
+    batch = example.batch
     part = batch["name"].index("part")
     assert batch["xy"].shape == (2, 8, 6, 2)
     assert batch["valid"][part].sum() == 3
     assert batch["xy"][part, 1, 0].tolist() == [30, 20]
-    assert example.names["dataset"].failures["name"].to_pylist() == ["cut", "gone"]
+    assert everypoint.open_dataset(example.results).failures["name"].to_pylist() == ["cut", "gone"]
     assert (example.results / "report.html").read_text().count("data:video/mp4;base64,") == 2
     assert not (example.results / ".work").exists()
 

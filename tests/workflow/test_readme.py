@@ -62,7 +62,8 @@ def test_the_workflow_tracks_the_videos_of_a_folder(clone, tmp_path):
 def test_the_python_prints_the_rows_that_the_readme_shows(clone, tmp_path):
     (code,), (shown,) = page_blocks("python", "../README.md"), page_blocks("text", "../README.md")
     row = re.compile(r"^(\d+) \[ *([\d.]+) +([\d.]+)\] (True|False) ([\d.]+)$", re.MULTILINE)
-    found = row.findall(run([sys.executable, "-c", code], tmp_path, clone))
+    (tmp_path / "example.py").write_text(code)
+    found = row.findall(run([sys.executable, "example.py"], tmp_path, clone))
     assert len(found) == 3
     for (t, x, y, visible, confidence), wanted in zip(found, row.findall(shown), strict=True):
         assert (t, visible) == (wanted[0], wanted[3])

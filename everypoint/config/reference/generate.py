@@ -6,7 +6,7 @@ import difflib
 import json
 import re
 import textwrap
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -17,7 +17,7 @@ from everypoint.config.base import Method, methods_of
 from everypoint.config.depth import DepthMethod
 from everypoint.config.features import FeatureMethod
 from everypoint.config.flow import FlowMethod
-from everypoint.config.models import ModelMethod
+from everypoint.config.models import ModelMethod, Planes
 from everypoint.config.pips_training import PipsTrainingConfig
 from everypoint.config.presets import built_in_names, load_preset
 from everypoint.config.reference.common_options import is_common, section_of
@@ -108,27 +108,22 @@ def reference_markdown() -> str:
         "A run reads one file: the one given with `--configfile`, else `workflow_config.yaml` of the working "
         "directory, else that of the checkout. Paths are relative to the working directory (`--directory`). "
         "`--config seed=3` changes single keys.\n",
-        "## The user's file\n\n" + _table(Config),
+        "## The user's file\n\n" + _formatted(_rows(Config, "")),
         "### Video by video\n\n"
         "```yaml\nper_video:\n  clip:            # the video's name in the results\n"
         "    frames: {start: 10, max_frames: 32}\n    queries: {grid: 16}\n```\n\n"
         "With `on_cut: split` a shot has a name of its own, `clip-shot02`, and may have `max_side`, `resize` and "
         "queries of its own.\n",
-        "### Limits\n\n"
-        "| what | up to | beyond that |\n|---|---|---|\n"
-        "| a video | 100,000 frames in use, each of up to 65 million pixels | refused before it is decoded |\n"
-        "| a table beside a video | 200 MB, about five million rows | refused before it is read |\n"
-        "| a configuration | 50 levels, and a million values with its aliases written out | refused |\n\n"
-        "The time and memory of reading a table grow with its rows, and no faster.\n",
+        "A configuration may have 50 levels, and a million values with its aliases written out.\n",
         "## Presets\n\nA preset is a [named method](methods.md) with its options. `methods` lists those of a run. "
         "`overrides` "
         "changes their keys, for one preset or, under `all`, for every preset that has them:\n\n"
         "```yaml\nmethods: [chain, quick]\noverrides:\n  all:\n    flow: {kind: raft}\n"
         "  chain:\n    cycle_threshold: 2\n```\n\n"
-        "A preset has the defaults of the tables below, except for those that it lists. Each table begins with the "
+        "A preset has the defaults of its tracker, except for these:\n",
+        "".join(map(_preset_line, built_in_names())),
+        "## Trackers\n\nThe key `tracker` of a preset decides which other keys it has. Each table begins with the "
         "options that presets and guides use. Those marked *advanced* serve experiments on the method itself.\n",
-        *(_preset_section(name) for name in built_in_names()),
-        "## Trackers\n\nThe key `tracker` of a preset decides which other keys it has.\n",
         *(
             f"### `tracker: {name}`\n\n{tracker.__doc__}\n\n{_ranked_table(tracker)}"
             for name, tracker in TRACKERS.items()
@@ -137,8 +132,9 @@ def reference_markdown() -> str:
         *_preset_sections(),
         *(text for title, base in STAGES.items() for text in _methods(title, base)),
         "## Training of PIPs++\n\n`snakemake -s pips_training/Snakefile` reads its own file: the one given with "
-        "`--configfile`, else `pips_training/config.yaml`. [methods.md](methods.md) explains the targets.\n\n"
-        + _table(PipsTrainingConfig),
+        "`--configfile`, else `pips_training/config.yaml`. [Methods](methods.md#pips2-and-the-training-of-pips) "
+        "explains the targets. `finetune` lists only the defaults that differ from those of `train`.\n\n"
+        + _training_table(),
     ]
     return "\n".join(parts)
 
@@ -157,10 +153,16 @@ def _preset_sections() -> Iterator[str]:
 
 
 def _methods(title: str, base: type[Method]) -> Iterator[str]:
-    """The methods of one stage, each with its keys."""
+    """The methods of one stage, each with its keys. A section that several have is listed for the first."""
     yield f"## {title}\n"
+    first: dict[BaseModel, str] = {}
     for kind, method in methods_of(base).items():
-        yield f"### `kind: {kind}`\n\n{method.__doc__}\n\n{_ranked_table(method)}"
+        if method is Planes:  # only stored models have this kind
+            continue
+        sections = {key: field.default for key, field in method.model_fields.items() if section_of(field)}
+        shared = [key for key, section in sections.items() if first.setdefault(section, kind) != kind]
+        notes = "".join(f" `{key}` has the keys of `kind: {first[sections[key]]}`." for key in shared)
+        yield f"### `kind: {kind}`\n\n{method.__doc__}{notes}\n\n{_ranked_table(method, omitted=shared)}"
 
 
 def _differences(options: BaseModel, base: BaseModel, prefix: str = "") -> Iterator[tuple[str, Any]]:
@@ -180,24 +182,25 @@ def _differences(options: BaseModel, base: BaseModel, prefix: str = "") -> Itera
         yield from _differences(value, defaults, f"{prefix}{key}.")
 
 
-def _preset_section(name: str) -> str:
+def _preset_line(name: str) -> str:
     preset = load_preset(name)
-    changed = dict(_differences(preset, type(preset)()))
+    changed = {"tracker": preset.tracker} | dict(_differences(preset, type(preset)()))
     values = ", ".join(f"`{key}: {_scalar(value)}`" for key, value in changed.items() if key != "description")
-    lines = [f"### `{name}`\n", f"Tracker `{preset.tracker}`."]
-    return "\n".join([*lines, *([f"It differs from the defaults in {values}."] if values else [])]) + "\n"
+    return f"* **`{name}`**: {values}\n"
 
 
-def _ranked_table(model: type[BaseModel], defaults: BaseModel | None = None) -> str:
+def _ranked_table(model: type[BaseModel], defaults: BaseModel | None = None, omitted: Container[str] = ()) -> str:
     """The table of some options of presets: first the common ones, and then the others, marked as advanced."""
-    rows = list(_rows(model, "", defaults))
+    rows = [row for row in _rows(model, "", defaults) if row[0].partition(".")[0] not in omitted]
     common = [row for row in rows if is_common(model, row[0])]
     advanced = [(*row[:3], f"*Advanced.* {row[3]}") for row in rows if row not in common]
     return _formatted([*common, *advanced])
 
 
-def _table(model: type[BaseModel]) -> str:
-    return _formatted(_rows(model, ""))
+def _training_table() -> str:
+    rows = list(_rows(PipsTrainingConfig, ""))
+    repeated = {(key.replace("train.", "finetune."), *rest) for key, *rest in rows if key.startswith("train.")}
+    return _formatted(row for row in rows if row not in repeated)
 
 
 def _formatted(options: Iterable[tuple[str, ...]]) -> str:

@@ -69,8 +69,17 @@ def _enumerated(schema: object) -> set[str]:
 @pytest.mark.slow
 def test_the_reference_names_every_key_and_preset():
     text = generate.reference_markdown()
-    for key in ("`frames.max_side`", "### `kind: raft`", "### `kind: planes`", "`every_frame`", "### `quick`"):
+    for key in ("`frames.max_side`", "### `kind: raft`", "### `kind: cadex`", "`every_frame`", "* **`quick`**"):
         assert key in text
+    assert "kind: planes" not in text  # it cannot be trained
+
+
+@pytest.mark.slow
+def test_the_reference_lists_shared_keys_once():
+    text = generate.reference_markdown()
+    assert text.count("| `nvp.hidden` |") == 1
+    assert "`nvp` has the keys of `kind: field`" in text.partition("### `kind: pixels`")[2]
+    assert [f"| `{key}` |" in text for key in ("train.workers", "finetune.workers", "finetune.steps")] == [1, 0, 1]
 
 
 @pytest.mark.slow
@@ -91,7 +100,7 @@ def test_dumped_keys_read_back():
 @pytest.mark.slow
 def test_the_reference_shows_the_defaults_that_presets_have():
     text = generate.reference_markdown()
-    listed = text.partition("### `motion-model`")[2].partition("###")[0]
+    listed = text.partition("* **`motion-model`**")[2].partition("\n")[0]
     assert "`flow.kind: dis`, `flow.quality: lean`" in listed
     assert "cycle_threshold" not in listed
 

@@ -1,4 +1,4 @@
-"""The commands of docs/few-labels.md, and the same tracks in Python and in the viewer."""
+"""The commands of docs/labels.md, and the same tracks in Python and in the viewer."""
 
 import shlex
 
@@ -12,14 +12,14 @@ from everypoint.interfaces.viewer.document.items import point_of
 from everypoint.interfaces.viewer.opened import Opened
 from everypoint.interfaces.viewer.videos import find_videos
 from everypoint.trackers.appearance import network
-from tests.plugins import page_blocks
+from tests.plugins import page_blocks, run_script
 from tests.shared import cached
 from tests.unit.interfaces.viewer.made import in_a_thread
 from tests.workflow.conftest import Workflow, add_mp4, frames_of, truth_of
 
 pytestmark = pytest.mark.slow
 
-PAGE, FRAMES, LABELLED = "few-labels.md", 12, (0, 3, 6, 9, 11)
+PAGE, FRAMES, LABELLED = "labels.md", 12, (0, 3, 6, 9, 11)
 OPTIONS = {"appearance": {"steps": 5}, "flow": {"quality": "ultrafast"}, "semantic": None}
 
 
@@ -29,7 +29,7 @@ def assert_equal(found, expected):
         np.testing.assert_array_equal(getattr(found, name)[:, order], getattr(expected, name))
 
 
-def test_from_five_labelled_frames_to_an_export(tmp_path, monkeypatch, capsys):
+def test_from_five_labelled_frames_to_an_export(tmp_path, monkeypatch):
     cached("resnet18")
     monkeypatch.chdir(tmp_path)
     work, frames = Workflow(tmp_path), frames_of("two_planes", FRAMES)
@@ -47,8 +47,7 @@ def test_from_five_labelled_frames_to_an_export(tmp_path, monkeypatch, capsys):
     expected = everypoint.load_tracks(work.tracks("flies", "quick"))
     np.testing.assert_allclose(expected.xy[LABELLED, :], xy[:, LABELLED].swapaxes(0, 1) + 0.5, atol=1e-3)
     assert len(sleap_io.load_slp("flies.tracked.slp", open_videos=False)) == FRAMES
-    exec(page_blocks("python", PAGE)[0], {})
-    proposed = capsys.readouterr().out.strip("[]\n")
+    proposed = run_script(page_blocks("python", PAGE)[0], tmp_path)[0].strip("[]\n")
     assert proposed
     assert f"<b>{proposed}</b>" in (work.results / "report.html").read_text()
 
