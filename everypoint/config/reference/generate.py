@@ -6,7 +6,7 @@ import difflib
 import json
 import re
 import textwrap
-from collections.abc import Callable, Container, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -29,7 +29,9 @@ SCHEMA = "docs/config.schema.json"
 WIDTH = 100
 WORD = re.compile(r'(?<!\\)"(?!(?:null|true|false|yes|no|on|off)")([A-Za-z][\w-]*)"')  # means the same without quotes
 STAGES = {"Optical flow": FlowMethod, "Features": FeatureMethod, "Depth": DepthMethod, "Motion models": ModelMethod}
-KINDS = {"string": "text", "integer": "whole number", "boolean": "true or false", "object": "mapping"}
+KINDS = {"string": "text", "boolean": "true or false", "object": "mapping"}
+
+type Row = tuple[str, str, str, str]
 
 
 def default_yaml() -> str:
@@ -108,7 +110,7 @@ def reference_markdown() -> str:
         "A run reads one file: the one given with `--configfile`, else `workflow_config.yaml` of the working "
         "directory, else that of the checkout. Paths are relative to the working directory (`--directory`). "
         "`--config seed=3` changes single keys.\n",
-        "## The user's file\n\n" + _formatted(_rows(Config, "")),
+        "## The user's file\n\n" + _formatted(_rows(Config)),
         "### Video by video\n\n"
         "```yaml\nper_video:\n  clip:            # the video's name in the results\n"
         "    frames: {start: 10, max_frames: 32}\n    queries: {grid: 16}\n```\n\n"
@@ -122,13 +124,14 @@ def reference_markdown() -> str:
         "  chain:\n    cycle_threshold: 2\n```\n\n"
         "A preset has the defaults of its tracker, except for these:\n",
         "".join(map(_preset_line, built_in_names())),
-        "## Trackers\n\nThe key `tracker` of a preset decides which other keys it has. Each table begins with the "
-        "options that presets and guides use. Those marked *advanced* serve experiments on the method itself.\n",
+        "## Trackers\n\nThe key `tracker` of a preset decides which other keys it has, besides a `description` for the "
+        "report. Each table begins with the options that presets and guides use. Those marked *advanced* serve "
+        "experiments on the method itself.\n",
         *(
-            f"### `tracker: {name}`\n\n{tracker.__doc__}\n\n{_ranked_table(tracker)}"
+            f"### `tracker: {name}`\n\n{tracker.__doc__}\n\n{_ranked_table(tracker, None, _rows(Preset))}"
             for name, tracker in TRACKERS.items()
         ),
-        "## Sections of presets\n",
+        "## Sections of presets\n\nA source in `sparse` also has the options of the tracker of its name.\n",
         *_preset_sections(),
         *(text for title, base in STAGES.items() for text in _methods(title, base)),
         "## Training of PIPs++\n\n`snakemake -s pips_training/Snakefile` reads its own file: the one given with "
@@ -142,10 +145,11 @@ def reference_markdown() -> str:
 def _preset_sections() -> Iterator[str]:
     """The table of each section of the trackers. Trackers that give it other defaults get a table of their own."""
     users: dict[tuple[str, str], list[str]] = {}
+    of_trackers = [row for name, tracker in TRACKERS.items() for row in _rows(tracker, f"{name}.")]
     for name, tracker in TRACKERS.items():
         for key, field in tracker.model_fields.items():
             if section := section_of(field):
-                text = f"{section.__doc__}\n\n{_ranked_table(section, field.default)}"
+                text = f"{section.__doc__}\n\n{_ranked_table(section, field.default, of_trackers)}"
                 users.setdefault((key, text), []).append(f"`{name}`")
     for (key, text), names in sorted(users.items()):
         is_only = sum(other == key for other, _ in users) == 1
@@ -162,7 +166,8 @@ def _methods(title: str, base: type[Method]) -> Iterator[str]:
         sections = {key: field.default for key, field in method.model_fields.items() if section_of(field)}
         shared = [key for key, section in sections.items() if first.setdefault(section, kind) != kind]
         notes = "".join(f" `{key}` has the keys of `kind: {first[sections[key]]}`." for key in shared)
-        yield f"### `kind: {kind}`\n\n{method.__doc__}{notes}\n\n{_ranked_table(method, omitted=shared)}"
+        listed = [row for key in shared for row in _rows(type(sections[key]), f"{key}.", sections[key])]
+        yield f"### `kind: {kind}`\n\n{method.__doc__}{notes}\n\n{_ranked_table(method, None, listed)}"
 
 
 def _differences(options: BaseModel, base: BaseModel, prefix: str = "") -> Iterator[tuple[str, Any]]:
@@ -189,16 +194,17 @@ def _preset_line(name: str) -> str:
     return f"* **`{name}`**: {values}\n"
 
 
-def _ranked_table(model: type[BaseModel], defaults: BaseModel | None = None, omitted: Container[str] = ()) -> str:
+def _ranked_table(model: type[BaseModel], defaults: BaseModel | None, listed_elsewhere: Iterable[Row]) -> str:
     """The table of some options of presets: first the common ones, and then the others, marked as advanced."""
-    rows = [row for row in _rows(model, "", defaults) if row[0].partition(".")[0] not in omitted]
+    omitted = set(listed_elsewhere)
+    rows = [row for row in _rows(model, "", defaults) if row not in omitted]
     common = [row for row in rows if is_common(model, row[0])]
     advanced = [(*row[:3], f"*Advanced.* {row[3]}") for row in rows if row not in common]
     return _formatted([*common, *advanced])
 
 
 def _training_table() -> str:
-    rows = list(_rows(PipsTrainingConfig, ""))
+    rows = list(_rows(PipsTrainingConfig))
     repeated = {(key.replace("train.", "finetune."), *rest) for key, *rest in rows if key.startswith("train.")}
     return _formatted(row for row in rows if row not in repeated)
 
@@ -214,7 +220,7 @@ def _cell(text: str) -> str:
     return text.replace("|", "\\|").replace("\n", " ")
 
 
-def _rows(model: type[BaseModel], prefix: str, values: BaseModel | None = None) -> Iterator[tuple[str, str, str, str]]:
+def _rows(model: type[BaseModel], prefix: str = "", values: BaseModel | None = None) -> Iterator[Row]:
     """Key, type, default and meaning of every option; ``values`` replaces the model's own defaults."""
     schema = model.model_json_schema()
     for key, field in model.model_fields.items():
