@@ -19,9 +19,9 @@ methods: [quick]
 # Device of networks and optimisers. auto: a GPU if there is one, but on a cluster only for the jobs
 # that would keep it busy.
 device: auto
-# Seed of every random draw, except those of long tracks.
+# Seed of every random draw.
 seed: 0
-# Fit every motion model with each of these seeds, to the same matches. null: once, with seed.
+# Fit every motion model with each of these seeds. null: once, with seed.
 seeds: null
 # Folder of downloaded weights and clips. null: $EVERYPOINT_ASSETS or your cache folder.
 assets: null
@@ -112,8 +112,11 @@ queries:
 # Tracks of every pixel (docs/conventions.md).
 dense:
   # Track every pixel of these frames, counted among the used frames, through the whole video: [0].
-  # Each takes about half a byte per pixel and frame. null: none.
+  # Each takes about half a byte per pixel and frame, or 4 to 5 with a motion model's depth. null:
+  # none.
   frames: null
+  # Motion models track the centre of each square of so many pixels. 8 is 64 times less work.
+  cell: 1
   # Those of `methods` that do so. Null: all that can.
   methods: null
 
@@ -175,8 +178,9 @@ overlay:
   trail: 12
   # Leave the motion of the camera out of the trails. Null: only in trails.mp4.
   stabilise: null
-  # Longer side of the overlay videos, in pixels.
-  max_side: 960
+  # Longer side of the overlay videos in pixels, at most; the video is read again if the tracked
+  # frames are smaller. Null: the tracked frames, up to 960 px.
+  max_side: null
 
 # Speeds, distances and angles (docs/measure.md).
 measure:
@@ -216,7 +220,7 @@ table:
   baseline: null
   # What tables and figures call each method: {no-colour: w/o colour loss}. CSV files keep the key.
   display_names: {}
-  # Figures of papers, with source and protocol. They are shown only if the run has that protocol.
+  # Figures of papers, with source and protocol. They are shown if the run has that protocol.
   published: []
 
 # The figures of an experiment (docs/experiments.md).

@@ -12,6 +12,7 @@ from everypoint.errors import ConfigError
 
 GRID_SIDE = 32  # points, unless queries.grid is set
 STORED_MB = 500.0  # of frames at working size, above which a video is read in windows
+OVERLAY_PX = 960
 
 
 class FramesOptions(Options):
@@ -126,7 +127,10 @@ class DenseOptions(Options):
     frames: Distinct[Annotated[int, Field(ge=0)]] | None = Field(
         None,
         description="Track every pixel of these frames, counted among the used frames, through the whole video: [0]. "
-        "Each takes about half a byte per pixel and frame. null: none.",
+        "Each takes about half a byte per pixel and frame, or 4 to 5 with a motion model's depth. null: none.",
+    )
+    cell: PositiveInt = Field(
+        1, description="Motion models track the centre of each square of so many pixels. 8 is 64 times less work."
     )
     methods: Distinct[str] | None = Field(None, description="Those of `methods` that do so. Null: all that can.")
 
@@ -180,7 +184,16 @@ class OverlayOptions(Options):
     stabilise: bool | None = Field(
         None, description="Leave the motion of the camera out of the trails. Null: only in trails.mp4."
     )
-    max_side: PositiveInt = Field(960, description="Longer side of the overlay videos, in pixels.")
+    max_side: PositiveInt | None = Field(
+        None,
+        description="Longer side of the overlay videos in pixels, at most; the video is read again if the tracked "
+        f"frames are smaller. Null: the tracked frames, up to {OVERLAY_PX} px.",
+    )
+
+    @property
+    def longest_side(self) -> int:
+        """The limit of the longer side, in pixels."""
+        return self.max_side or OVERLAY_PX
 
 
 class ReportOptions(Options):

@@ -17,6 +17,7 @@ import numpy as np
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.long_tracks import Labels, labels_from
+from everypoint.base.artifacts.matches import holds_matches
 from everypoint.base.artifacts.runs.key import UNFINISHED
 from everypoint.base.artifacts.stored_tracks import Tracks, save_tracks
 from everypoint.base.artifacts.video import VideoMeta, load_meta
@@ -35,14 +36,14 @@ from everypoint.pipeline.clip.opening import frames_for
 from everypoint.pipeline.clip.runs import parent_of
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.parts import part_of
-from everypoint.pipeline.stages import depth, features, flow, long_tracks, matches, optimize, sparse
+from everypoint.pipeline.stages import optimize
 from everypoint.pipeline.stages.chain import Chain
 from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, gpu_by_preset
 from everypoint.pipeline.stages.framework.runner import Runner
 from everypoint.pipeline.stages.framework.video import UNOPENED, Video
 from everypoint.trackers.windows.ranges import windows_of
 
-VERSION = 1 + sum(stage.VERSION for stage in (depth, features, flow, long_tracks, matches, optimize, sparse))
+VERSION = 1  # its key also covers those of its inner steps
 
 logger = logging.getLogger(__name__)
 
@@ -147,7 +148,6 @@ def _fit(
 
 def _own_tracks(preset: ModelPreset, name: str, whole: Footage, chosen: range, folder: Path) -> Path | None:
     """Write a window's part of the user's tracks as a file of ours. They are checked against the whole video."""
-    from everypoint.supervision.sources.match_file import holds_matches
     from everypoint.supervision.sources.track_files import read_tracks
 
     options = preset.sparse.tracks
@@ -178,8 +178,9 @@ def _meta_of(video: VideoMeta, window: range) -> VideoMeta:
 
 
 def inner_steps(step: Step, size: Size = UNOPENED) -> list[Step]:
-    """The steps that fit one window of this size. Shared ones come repeatedly."""
-    video = Video(step.video.config, step.video.parent, step.arguments.get("entry"), size=size)
+    """The steps that fit one window of this size, with the fit last. Shared ones come repeatedly."""
+    config = step.video.config.model_copy(update={"seed": step.arguments.get("seed", 0)})  # as in `run`
+    video = Video(config, step.video.parent, step.arguments.get("entry"), size=size)
     fit = Chain(video, {step.name: Run(step.name, step.options)}).fit(step.name)
     return [one for one in fit.with_inputs() if one.stage.role is Role.EXPENSIVE]
 
@@ -231,7 +232,6 @@ STAGE = Stage(
     sections=lambda _: (),  # those of its inner steps count
     unkeyed=("annotations",),
     inner=inner_steps,
-    corrections=optimize.corrections,
     gpu_speed=60.0,
     gpu_choice=gpu_by_preset,
     fits=True,
