@@ -251,7 +251,7 @@ jobs:
   # again whenever they are needed, unless a preset needs all frames at once.
   frames_mb: 500.0
 
-# Many clips per job, for data sets (docs/scale.md).
+# Many clips per job, for data sets (docs/datasets.md).
 shards:
   # Clips per job, such as 200. null: no shards; every video has its jobs and folder.
   size: null

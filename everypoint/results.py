@@ -121,7 +121,7 @@ class Tracks(stored_tracks.Tracks):
         return Measures(tracks, curves.measure_options(tracks, options))
 
     def frames_to_label(self, count: int = 3) -> list[int]:
-        """Up to so many frames in which a label would help the most points, the best first; see docs/few-labels.md."""
+        """Up to so many frames in which a label would help the most points, the best first; see docs/labels.md."""
         return frames_to_label(self.unrolled(), count)
 
     def plane(self, corners: ArrayLike | None = None, frame: int | None = None) -> Plane:

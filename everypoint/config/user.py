@@ -98,7 +98,7 @@ class Config(Options):
     jobs: JobsOptions = Field(
         JobsOptions(), description="How work is split into jobs, and the resources each job requests (docs/slurm.md)."
     )
-    shards: ShardOptions = Field(ShardOptions(), description="Many clips per job, for data sets (docs/scale.md).")
+    shards: ShardOptions = Field(ShardOptions(), description="Many clips per job, for data sets (docs/datasets.md).")
     overrides: dict[str, dict[str, Any]] = Field(
         {}, description="Changed options of presets, by preset or for all: {omnimotion: {optimize: {steps: 500}}}."
     )

@@ -148,7 +148,7 @@ class Dataset:
         return self[numbers[0]]
 
     def cameras(self, name: str) -> dict[str, np.ndarray]:
-        """The cameras of a clip that was tracked with geometry, with one item per frame; see docs/scale.md.
+        """The cameras of a clip that was tracked with geometry, with one item per frame; see docs/datasets.md.
 
         Among them are ``camera_to_world`` [T, 4, 4] and ``intrinsics`` [T, 3, 3].
         """

@@ -24,9 +24,9 @@ from tests.workflow.zygote import forking_python
 
 pytestmark = pytest.mark.slow
 PAGE = "chain.md"
-FIRST_RUN, AFTER_A_CHANGE, TABLE, OWN_RULE, ON_SLURM, ON_TAPVID, RENDER, FIGURE = map(
-    str.splitlines, page_blocks("sh", PAGE)
-)
+FIRST_RUN, AFTER_A_CHANGE, TABLE, ON_TAPVID, RENDER, FIGURE = map(str.splitlines, page_blocks("sh", PAGE))
+OWN_RULE = page_blocks("sh", "snakemake.md")[0].splitlines()
+ON_SLURM = page_blocks("sh", "slurm.md")[0].splitlines()
 CHANGE, VARIANTS, ABLATION = map(yaml.safe_load, page_blocks("yaml", PAGE))
 SHORT = KINDS["omnimotion-fast"] | {
     "flow": {"iterations": 2},
@@ -101,7 +101,7 @@ def test_the_picture_shows_these_rules(project):
 
 
 def test_your_own_rule_reads_the_tracks_and_runs_again_after_an_edit(project):
-    snakefile, (rule,) = project / "Snakefile", page_blocks("python", PAGE)
+    snakefile, rule = project / "Snakefile", page_blocks("python", "snakemake.md")[0]
     assert "".join(f"# {line}\n" for line in rule.splitlines()) in snakefile.read_text("utf-8")
     snakefile.write_text(f"{snakefile.read_text('utf-8')}\n{rule}", "utf-8")
     assert typed(project, OWN_RULE).rules == ["visibility"]

@@ -1,6 +1,6 @@
 """A full disk, signals and damaged files, in every stage: nothing half-written is ever taken for a result.
 
-docs/reliability.md lists which test shows which promise.
+CONTRIBUTING.md lists which test shows which promise.
 """
 
 import json

@@ -13,7 +13,7 @@ FRAMES = 6
 def test_a_model_is_fitted_queried_and_loaded(tmp_path):
     frames = images(frames=FRAMES)
     add_mp4(tmp_path, "clip", frames)
-    script = page_blocks("python", "models.md")[0].replace("320, 240", "40, 30")
+    script = page_blocks("python", "methods.md")[0].replace("320, 240", "40, 30")
     script = script.replace('preset="cadex-fast"', f'preset="cadex-fast", options={small("cadex-fast", 6)}')
     _, xy, pixels = run_script(script, tmp_path, "tracks.xy", "dense.at(5)[0]")
     assert xy.shape == (FRAMES, 1, 2)

@@ -165,7 +165,7 @@ def _shot_of(plain: dict[str, Any]) -> Shot:
 
 
 def camera_columns(path: str | os.PathLike[str]) -> dict[str, np.ndarray]:
-    """The cameras in a ``geometry.npz``, with one row per frame. docs/scale.md explains the columns."""
+    """The cameras in a ``geometry.npz``, with one row per frame. docs/datasets.md explains the columns."""
     geometry = load_geometry(path)
     shots = geometry.shots
     count = max([5, *(len(shot.camera.lens.distortion) for shot in shots if shot.camera.lens)])

@@ -70,7 +70,7 @@ def run_list(arguments: argparse.Namespace) -> None:
 
 def _list_bundled() -> None:
     """Print the learned files, and the media that their training has recorded."""
-    print("\nBundled (see docs/model-cards.md):")
+    print("\nBundled (see docs/weights.md):")
     for name in BUNDLED:
         print(f"  everypoint/{name}")
     print("These have learned from rendered videos, and from:")

@@ -95,7 +95,7 @@ def too_many_videos(plan: Plan) -> Iterator[str]:
     if (count := len(plan.videos.entries)) >= MANY_VIDEOS:
         yield (
             f"{count:,} videos take long to plan, and each leaves about 30 files. For so many, add --shard-size "
-            f"{USUAL_SIZE} or set shards.size: one job then tracks many clips into Parquet files (docs/scale.md)."
+            f"{USUAL_SIZE} or set shards.size: one job then tracks many clips into Parquet files (docs/datasets.md)."
         )
 
 

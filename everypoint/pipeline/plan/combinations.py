@@ -1,4 +1,4 @@
-"""The options that cannot be used together. The table in docs/scale.md lists them, and what has no effect."""
+"""The options that cannot be used together."""
 
 import logging
 from collections.abc import Mapping

@@ -15,7 +15,7 @@ def test_no_training_reads_the_scored_clips():
 
 
 def test_every_bundled_file_is_listed_and_has_a_card():
-    package, cards = ROOT / "everypoint", (ROOT / "docs/model-cards.md").read_text("utf-8")
+    package, cards = ROOT / "everypoint", (ROOT / "docs/weights.md").read_text("utf-8")
     files = [*package.rglob("*.safetensors"), *package.rglob("weights.json")]
     assert {path.relative_to(package).as_posix() for path in files} == set(BUNDLED)
     assert [name for name in BUNDLED if name not in cards] == []

@@ -70,7 +70,7 @@ def init(arguments: argparse.Namespace) -> None:
     snakefile = next((path for path in SNAKEFILE_CHOICES if path.exists()), SNAKEFILE)  # a new one would hide it
     if snakefile.exists() and IMPORT not in snakefile.read_text("utf-8", "replace"):
         what = f"this folder has another Snakefile, {snakefile.as_posix()}"
-        raise ConfigError(what, cure="import ours as a module, see docs/experiments.md")
+        raise ConfigError(what, cure="import ours as a module, see docs/snakemake.md")
     config = CONFIG
     if CONFIG.exists() and arguments.experiment:
         config = Path("experiments", f"{arguments.experiment}.yaml")
