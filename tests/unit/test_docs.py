@@ -59,6 +59,15 @@ def test_every_link_leads_to_a_file_and_its_heading(page):
         assert not anchor or anchor in anchors(target), f"{path}#{anchor}"
 
 
+def test_code_names_only_pages_that_exist():
+    folders = "everypoint", "experiments", "examples", "rules", "profiles"
+    files = [path for name in folders for path in (ROOT / name).rglob("*") if path.suffix in {".py", ".yaml", ".smk"}]
+    named = {page for path in files for page in re.findall(r"\bdocs/[\w-]+\.md", path.read_text("utf-8"))}
+    named |= {f"docs/{page}" for page in re.findall(r"\(([\w-]+\.md)", (ROOT / "docs/tour.ipynb").read_text("utf-8"))}
+    assert len(named) > 20
+    assert [page for page in named if not (ROOT / page).exists()] == []
+
+
 def test_the_index_links_every_page_on_github_too():
     index = ROOT / "docs" / "index.md"
     linked = {(index.parent / path).resolve() for path in re.findall(r"\]\(([^)#]+)", index.read_text())}
