@@ -1,4 +1,4 @@
-"""The folder that ``everypoint init`` writes, on the cluster, with the commands of docs/chain.md."""
+"""The folder that ``everypoint init`` writes, on the cluster, with the commands of docs/slurm.md."""
 
 import shlex
 import shutil

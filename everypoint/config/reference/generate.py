@@ -128,10 +128,10 @@ def reference_markdown() -> str:
         "report. Each table begins with the options that presets and guides use. Those marked *advanced* serve "
         "experiments on the method itself.\n",
         *(
-            f"### `tracker: {name}`\n\n{tracker.__doc__}\n\n{_ranked_table(tracker, None, _rows(Preset))}"
+            f"### `tracker: {name}`\n\n{tracker.__doc__}\n\n{_ranked_table(tracker, elsewhere=_rows(Preset))}"
             for name, tracker in TRACKERS.items()
         ),
-        "## Sections of presets\n\nA source in `sparse` also has the options of the tracker of its name.\n",
+        "## Sections of presets\n",
         *_preset_sections(),
         *(text for title, base in STAGES.items() for text in _methods(title, base)),
         "## Training of PIPs++\n\n`snakemake -s pips_training/Snakefile` reads its own file: the one given with "
@@ -145,11 +145,10 @@ def reference_markdown() -> str:
 def _preset_sections() -> Iterator[str]:
     """The table of each section of the trackers. Trackers that give it other defaults get a table of their own."""
     users: dict[tuple[str, str], list[str]] = {}
-    of_trackers = [row for name, tracker in TRACKERS.items() for row in _rows(tracker, f"{name}.")]
     for name, tracker in TRACKERS.items():
         for key, field in tracker.model_fields.items():
             if section := section_of(field):
-                text = f"{section.__doc__}\n\n{_ranked_table(section, field.default, of_trackers)}"
+                text = f"{section.__doc__}\n\n{_ranked_table(section, field.default)}"
                 users.setdefault((key, text), []).append(f"`{name}`")
     for (key, text), names in sorted(users.items()):
         is_only = sum(other == key for other, _ in users) == 1
@@ -167,7 +166,7 @@ def _methods(title: str, base: type[Method]) -> Iterator[str]:
         shared = [key for key, section in sections.items() if first.setdefault(section, kind) != kind]
         notes = "".join(f" `{key}` has the keys of `kind: {first[sections[key]]}`." for key in shared)
         listed = [row for key in shared for row in _rows(type(sections[key]), f"{key}.", sections[key])]
-        yield f"### `kind: {kind}`\n\n{method.__doc__}{notes}\n\n{_ranked_table(method, None, listed)}"
+        yield f"### `kind: {kind}`\n\n{method.__doc__}{notes}\n\n{_ranked_table(method, elsewhere=listed)}"
 
 
 def _differences(options: BaseModel, base: BaseModel, prefix: str = "") -> Iterator[tuple[str, Any]]:
@@ -194,9 +193,9 @@ def _preset_line(name: str) -> str:
     return f"* **`{name}`**: {values}\n"
 
 
-def _ranked_table(model: type[BaseModel], defaults: BaseModel | None, listed_elsewhere: Iterable[Row]) -> str:
+def _ranked_table(model: type[BaseModel], defaults: BaseModel | None = None, elsewhere: Iterable[Row] = ()) -> str:
     """The table of some options of presets: first the common ones, and then the others, marked as advanced."""
-    omitted = set(listed_elsewhere)
+    omitted = set(elsewhere)
     rows = [row for row in _rows(model, "", defaults) if row not in omitted]
     common = [row for row in rows if is_common(model, row[0])]
     advanced = [(*row[:3], f"*Advanced.* {row[3]}") for row in rows if row not in common]
