@@ -136,8 +136,7 @@ def reference_markdown() -> str:
         *(text for title, base in STAGES.items() for text in _methods(title, base)),
         "## Training of PIPs++\n\n`snakemake -s pips_training/Snakefile` reads its own file: the one given with "
         "`--configfile`, else `pips_training/config.yaml`. [Methods](methods.md#pips2-and-the-training-of-pips) "
-        "explains the targets. `finetune` lists only the defaults that differ from those of `train`.\n\n"
-        + _training_table(),
+        "explains the targets.\n\n" + _training_table(),
     ]
     return "\n".join(parts)
 
@@ -205,7 +204,8 @@ def _ranked_table(model: type[BaseModel], defaults: BaseModel | None = None, els
 def _training_table() -> str:
     rows = list(_rows(PipsTrainingConfig))
     repeated = {(key.replace("train.", "finetune."), *rest) for key, *rest in rows if key.startswith("train.")}
-    return _formatted(row for row in rows if row not in repeated)
+    same = ", ".join(f"`{row[0].removeprefix('finetune.')}`" for row in rows if row in repeated)
+    return f"{_formatted(row for row in rows if row not in repeated)}\n`finetune` also has {same}, as in `train`.\n"
 
 
 def _formatted(options: Iterable[tuple[str, ...]]) -> str:
