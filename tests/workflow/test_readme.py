@@ -8,7 +8,10 @@ from pathlib import Path
 
 import pytest
 
+from everypoint.__main__ import main
 from everypoint.base.artifacts.stored_tracks import load_tracks
+from everypoint.config.load import parse_config, read_yaml
+from everypoint.config.variants import preset_of
 from everypoint.data.assets.fetch import fetch
 from everypoint.errors import AssetError
 from tests.plugins import page_blocks
@@ -57,6 +60,19 @@ def test_the_workflow_tracks_the_videos_of_a_folder(clone, tmp_path):
     assert load_tracks(tmp_path / "results/clip/tracks/quick/tracks.npz").xy.shape[0] == 5
     for name in ("results/report.html", "results/clip/tracks/quick/tracks.csv", "profiles/slurm/partitions.yaml"):
         assert (tmp_path / name).is_file()
+
+
+def test_each_form_of_init_sets_up_the_presets_that_the_readme_names(tmp_path, monkeypatch):
+    found = []
+    for number, flags in enumerate(
+        re.findall(r"(?m)^\| `everypoint init (.+?)` ", (ROOT / "README.md").read_text("utf-8"))
+    ):
+        (folder := tmp_path / str(number)).mkdir()
+        monkeypatch.chdir(folder)
+        assert main(["init", *flags.split()]) == 0
+        config = parse_config(read_yaml(folder / "workflow_config.yaml"), "the test")
+        found.append([preset_of(config, name).model.kind for name in config.methods if name != "raft-chained"])
+    assert found == [["field"], ["field", "cadex"], ["field"]]
 
 
 def test_the_python_prints_the_rows_that_the_readme_shows(clone, tmp_path):
