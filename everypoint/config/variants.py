@@ -60,7 +60,7 @@ def preset_of(config: Config, name: str, source: str = "the configuration") -> P
     """The options of a preset or variant."""
     if name not in config.variants:
         return load_preset(name, config.overrides, source)
-    root, *variants = _lineage(config, name)
+    root, *variants = lineage(config, name)
     base = preset = load_preset(root, config.overrides, source)
     for variant in variants:
         base = preset.model_copy(update={"description": ""})
@@ -118,7 +118,7 @@ def why_not_continued(start: Preset, preset: Preset) -> str:
 def idle_options(config: Config, runs: Mapping[str, Run]) -> Iterator[str]:
     """Sentences about options that change nothing in these runs."""
     methods = {run.method: run for run in runs.values()}
-    used = {name for method in methods for name in _lineage(config, method)}
+    used = {name for method in methods for name in lineage(config, method)}
     if unused := [name for name in config.variants if name not in used]:
         yield f"these variants do not run, because methods does not list them: {', '.join(unused)}."
     if config.seeds and not any(run.preset.fits_model for run in runs.values()):
@@ -160,7 +160,7 @@ def _needs(config: Config, name: str) -> list[str]:
     return [other for other in (variant.preset, variant.start_from) if other]
 
 
-def _lineage(config: Config, name: str) -> list[str]:
+def lineage(config: Config, name: str) -> list[str]:
     """A preset, and then the variants that lead from it to ``name``."""
     names = [name]
     while names[-1] in config.variants:
@@ -170,7 +170,7 @@ def _lineage(config: Config, name: str) -> list[str]:
 
 def start_of(config: Config, name: str) -> str | None:
     """The method whose model a variant trains further. It inherits ``start_from`` like any other key."""
-    starts = (config.variants[variant].start_from for variant in reversed(_lineage(config, name)[1:]))
+    starts = (config.variants[variant].start_from for variant in reversed(lineage(config, name)[1:]))
     return next(filter(None, starts), None)
 
 

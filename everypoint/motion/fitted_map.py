@@ -56,7 +56,7 @@ class FittedMap:
         return self._call(PixelMap.map, _points(xy, 2), [i, j], window, choose_depth, outputs=2)
 
     def visible_and_depth(self, xy: Any, i: Any, j: Any, window: int | None) -> tuple[Tensor, Tensor]:
-        """What tracks have in frames j besides their positions. :meth:`map` must have accepted the arguments."""
+        """The visibility and pseudo-depth in frames j of points of frames i, which :meth:`map` has accepted."""
         points, frames = _points(xy, 2), [_frame_numbers(given, self._network.frames) for given in (i, j)]
         depth = self._call(_depths, points, frames, window, choose_depth=None, outputs=1)[..., 0]
         if not depth.numel():

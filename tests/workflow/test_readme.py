@@ -63,10 +63,8 @@ def test_the_workflow_tracks_the_videos_of_a_folder(clone, tmp_path):
 
 
 def test_each_form_of_init_sets_up_the_presets_that_the_readme_names(tmp_path, monkeypatch):
-    found = []
-    for number, flags in enumerate(
-        re.findall(r"(?m)^\| `everypoint init (.+?)` ", (ROOT / "README.md").read_text("utf-8"))
-    ):
+    found, page = [], (ROOT / "README.md").read_text("utf-8")
+    for number, flags in enumerate(re.findall(r"(?m)^\| `everypoint init (.+?)` ", page)):
         (folder := tmp_path / str(number)).mkdir()
         monkeypatch.chdir(folder)
         assert main(["init", *flags.split()]) == 0

@@ -8,7 +8,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from everypoint.base.artifacts.runs.key import KEY_FILE, load_key
+from everypoint.base.artifacts.runs.key import DIGITS, KEY_FILE, Key, load_key
 from everypoint.errors import InputError
 from everypoint.interfaces.commands import stage
 from tests.workflow.conftest import Workflow, add_scene, snapshot
@@ -86,6 +86,14 @@ def test_other_frames_are_decoded(paste):
 def test_an_output_among_other_files_is_refused(paste, output):
     with pytest.raises(InputError, match="cannot be the output"):
         paste("optimize", MORE_STEPS, "--output", output)
+
+
+def test_the_unfinished_folder_of_another_job_is_refused(paste, tmp_path):
+    (folder := tmp_path / "other" / "optimize" / "draft" / f".{'0' * DIGITS}").mkdir(parents=True)
+    Key("0" * DIGITS).save(folder / KEY_FILE)
+    (folder / "train.jsonl").touch()
+    with pytest.raises(InputError, match="cannot be the output"):
+        paste("optimize", MORE_STEPS, "--output", str(folder / "model.pt"))
 
 
 def test_a_command_that_only_restores_is_refused(paste):

@@ -45,15 +45,15 @@ def load_tensors(path: str | os.PathLike[str], anchor: str = "", *, skip_objects
     except Exception as error:  # torch raises many kinds of errors for hostile or damaged files
         why = first_sentence(error)
         raise AssetError(f"{path} is not a weight file or is damaged", why, "download or copy it again") from error
-    state = (anchor and _anchored(content, anchor, path)) or _unwrapped(content)
+    state = (anchor and _network_with_key(content, anchor, path)) or _unwrapped(content)
     if not state or not all(isinstance(value, torch.Tensor) for value in state.values()):
         why, cure = "it does not contain named tensors", "use a file with the network's state_dict()"
         raise AssetError(f"{path} is not a weight file", why, cure)
     return {_OF_TORCH.sub("", key): value for key, value in state.items()}
 
 
-def _anchored(content: Any, anchor: str, path: str | os.PathLike[str]) -> dict[str, Tensor]:
-    """The tensors that share their prefix with the anchor. Of several networks, DINO's teacher is the one to use."""
+def _network_with_key(content: Any, anchor: str, path: str | os.PathLike[str]) -> dict[str, Tensor]:
+    """The tensors that share their prefix with the anchor. Of several, DINO's teacher comes first, and an EMA last."""
     tensors = {key.replace("_orig_mod.", ""): tensor for key, tensor in _nested_tensors(content, "", set())}
     prefixes = [match[1] for key in tensors if (match := re.fullmatch(rf"(|.*?\.)(?:{anchor})", key))]
     if not prefixes:

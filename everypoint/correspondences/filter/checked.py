@@ -42,6 +42,7 @@ class Rejections:
     """Counts the correspondences that each check rejects, by their gap in frames."""
 
     def __init__(self) -> None:
+        # By gap: how many have had each outcome, and below that how many could have had it.
         self._counts: dict[int, np.ndarray] = collections.defaultdict(lambda: np.zeros((2, len(OUTCOMES)), np.int64))
 
     def add(self, gap: int, tried: int, *, inconsistent: int | None = None, unlike: int | None = None) -> None:

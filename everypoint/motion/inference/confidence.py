@@ -94,12 +94,12 @@ class ConfidenceEstimator:
 
         0 is its own, and the others are those of :func:`depths_around`. Most queries agree too well to try them.
         """
-        own, xy, frames = queries[:, 0].astype(int), queries[:, 1:], np.arange(self._tracks.frames)[:, None]
-        places, z = map_points(self._model, xy, depths_at(self._model, xy, own), own, frames)
+        start, xy, frames = queries[:, 0].astype(int), queries[:, 1:], np.arange(self._tracks.frames)[:, None]
+        places, z = map_points(self._model, xy, depths_at(self._model, xy, start), start, frames)
         to_beat, best = self._agreement(places, votes) + MIN_AGREEMENT_GAIN, np.zeros(len(queries), int)
-        if len(rows := np.flatnonzero(votes.support.mean(1) > to_beat)):
-            depths = depths_around(self._model, xy[rows], own[rows], self._px * AROUND_PX)
-            tried, tried_z = map_points(self._model, xy[rows], depths, own[rows], frames[..., None])  # [T, K, n, ...]
+        if len(rows := np.flatnonzero(votes.support.mean(1) > to_beat)):  # no agreement exceeds that support
+            depths = depths_around(self._model, xy[rows], start[rows], self._px * AROUND_PX)
+            tried, tried_z = map_points(self._model, xy[rows], depths, start[rows], frames[..., None])  # [T, K, n, ...]
             score = self._agreement(tried.swapaxes(0, 1), Consensus(*(of[rows] for of in votes)))
             better = np.flatnonzero(score.max(0) > to_beat[rows])
             rows, chosen = rows[better], score.argmax(0)[better]

@@ -90,7 +90,7 @@ def run(job: Job, work: Callable[[], None]) -> None:
     """
     devices.share(job.per_gpu)
     if job.outputs:
-        fit_link.link_fits_of(job.outputs[0])
+        fit_link.set_link_for(job.outputs[0])
     if job.assets:
         os.environ["EVERYPOINT_ASSETS"] = job.assets
     if (log := job.log) is None:

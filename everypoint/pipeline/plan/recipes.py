@@ -10,7 +10,7 @@ from everypoint.config.experiment import PublishedScores
 from everypoint.config.load import read_yaml
 from everypoint.config.trackers import Preset
 from everypoint.config.user import Config
-from everypoint.config.variants import Run, preset_of
+from everypoint.config.variants import Run, lineage, preset_of
 from everypoint.errors import ConfigError, nearest
 from everypoint.pipeline.plan.files import ready_experiments
 from everypoint.pipeline.plan.videos import Videos
@@ -54,10 +54,11 @@ def compare_recipes(config: Config, runs: Mapping[str, Run], protocol: Protocol)
         for row, variant in variants.items():
             recipe = recipe_of(paper.recipes[row])
             related = [name for name, run in methods.items() if _kind(run.preset) == _kind(recipe)]
-            ours = [variant] if variant in related else [name for name in related if name not in variants.values()]
-            differences = {name: [*_of_frames(paper, protocol.sizes), *_of(methods[name], recipe)] for name in ours}
-            if ours:
-                closest = min(ours, key=lambda name: len(differences[name]))
+            candidates = [variant] if variant in related else [of for of in related if of not in variants.values()]
+            of_frames = _of_frames(paper, protocol.sizes)
+            differences = {name: [*of_frames, *_of_options(methods[name], recipe)] for name in candidates}
+            if candidates:
+                closest = min(candidates, key=lambda name: len(differences[name]))
                 found[row] = _sentence(config.table.display_names.get(closest, closest), row, differences[closest])
     return found
 
@@ -76,14 +77,18 @@ def published_notes(config: Config, videos: Videos, runs: Mapping[str, Run]) -> 
 
 
 def _overruled(config: Config) -> Iterator[str]:
-    """A recipe wins over ``overrides.all``, so a trial that was meant to be short would take its full time."""
+    """Warn of keys in ``overrides.all`` that a recipe overrules. A trial meant to be short would take its full time."""
+    for_all = flat_options(config.overrides.get("all", {}))
     for name in config.methods:
-        section, own = "overrides", flat_options(config.overrides.get(name, {}))
-        paths = set(flat_options(config.overrides.get("all", {})))
-        if name in config.variants:
-            section, paths, own = "variants", paths - own.keys(), flat_options(config.variants[name].changes)
-        if lost := sorted(paths & own.keys()):
-            yield f"overrides.all.{lost[0]} has no effect on {name}; change it in {section}.{name}."
+        root, *variants = lineage(config, name)
+        sections = {f"overrides.{root}": config.overrides.get(root, {})}
+        for variant in variants:
+            sections[f"variants.{variant}"] = config.variants[variant].changes
+            sections[f"overrides.{variant}"] = config.overrides.get(variant, {})
+        winners = {path: section for section, keys in sections.items() for path in flat_options(keys)}
+        for path in sorted(for_all.keys() & winners.keys()):
+            if winners[path] != f"overrides.{name}" or not variants:  # else the user has set both
+                yield f"overrides.all.{path} has no effect on {name}; change it in {winners[path]}."
 
 
 def _kind(preset: Preset) -> tuple[type, type]:
@@ -95,7 +100,7 @@ def _of_frames(paper: PublishedScores, sizes: Collection[tuple[int, ...]]) -> li
     return [f"frames are {others[0]} instead of {paper.size[1]}x{paper.size[0]}"] if others else []
 
 
-def _of(run: Run, recipe: Preset) -> Iterator[str]:
+def _of_options(run: Run, recipe: Preset) -> Iterator[str]:
     """The differences between the options of a run and a recipe."""
     if run.start:
         yield f"it starts from the model of {run.start}"

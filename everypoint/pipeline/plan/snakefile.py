@@ -26,7 +26,7 @@ from everypoint.pipeline.plan.patches.invocation import command_line, find_files
 from everypoint.pipeline.plan.patches.logs import name_logs
 from everypoint.pipeline.plan.patches.planning import before_planning
 from everypoint.pipeline.plan.patches.provenance import leave_reruns_to_keys
-from everypoint.pipeline.plan.patches.until import select_whole_stages
+from everypoint.pipeline.plan.patches.until import patch_until_and_omit_from
 from everypoint.pipeline.plan.patches.wildcards import release_wildcards
 from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.plan.report_files import save_edits
@@ -55,7 +55,7 @@ def load_plan(workflow: Any) -> tuple[Plan, Needs, Rules]:
     is_module = not workflow.modifier.is_main_snakefile()
     find_files_of_profiles()
     leave_reruns_to_keys()
-    select_whole_stages()
+    patch_until_and_omit_from()
     tolerate_missing_inputs()
     fit_requests()
     closing_summary.listen()

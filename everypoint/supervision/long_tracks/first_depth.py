@@ -31,7 +31,7 @@ CELL = 6  # px of the maps, which cannot be finer than the tracks
 
 
 def track_depths(tracks: LongTracks, camera: np.ndarray) -> np.ndarray:
-    """One depth [N] per track; ``camera`` [T, 3, 3] maps all frames into one plane."""
+    """One depth [N] per track; the affine maps ``camera`` [T, 3, 3] take all frames into one plane."""
     times = tracks.first[:, None] + np.arange(tracks.span)
     x, y = tracks.xy.transpose(2, 0, 1)
     world = np.stack([row[times, 0] * x + row[times, 1] * y + row[times, 2] for row in camera.swapaxes(0, 1)[:2]], -1)
@@ -43,18 +43,24 @@ def track_depths(tracks: LongTracks, camera: np.ndarray) -> np.ndarray:
     scale = max(float(np.percentile(speed, 80)), LEAST_SPEED)
     depth = RANGE * (0.5 - np.tanh(speed / scale))
     member, apart = _groups(tracks, velocity, known, speed)
-    hidden, occluder = _occlusions(tracks)
-    votes = member[occluder].T @ member[hidden]  # [G, G]: the row's group occludes the column's
-    middle = depth @ member / np.maximum(member.sum(0), 1e-6)
-    alike = apart < ALIKE * scale
-    net = _net_votes(middle, votes, alike)
-    occludes = net > LEAST_VOTES * ((votes * ~alike).sum() + 100)
-    whole = occludes & (net > GROUP_VOTES * len(depth) * (alike @ (_areas(tracks) @ member)))
-    own = np.bincount(occluder, minlength=len(depth)) - CLEARLY * np.bincount(hidden, minlength=len(depth))
-    forward = (member @ whole > 0.5) | (_local_means(tracks, own, member @ occludes > 0.5) > LOCAL_VOTES)
-    depth = np.where(forward, FRONT + depth / 3, depth)
+    depth = np.where(_in_front(tracks, depth, member, apart < ALIKE * scale), FRONT + depth / 3, depth)
     near, far = np.percentile(depth, (0.5, 99.5))
     return np.clip((depth - (near + far) / 2) * (SPREAD / max(far - near, RANGE)), -1, 1)
+
+
+def _in_front(tracks: LongTracks, depth: np.ndarray, member: np.ndarray, alike: np.ndarray) -> np.ndarray:
+    """Which tracks [N] occlude others that are nearer by ``depth`` [N], with their whole group or their neighbours.
+
+    ``member`` [N, G] assigns the tracks to groups, and ``alike`` [G, G] tells which groups move as one.
+    """
+    hidden, occluder = _occlusions(tracks)
+    votes = member[occluder].T @ member[hidden]  # [G, G]: the row's group occludes the column's
+    group_depth = depth @ member / np.maximum(member.sum(0), 1e-6)
+    net = _net_votes(group_depth, votes, alike)
+    occludes = net > LEAST_VOTES * ((votes * ~alike).sum() + 100)
+    as_a_whole = occludes & (net > GROUP_VOTES * len(depth) * (alike @ (_areas(tracks) @ member)))
+    per_track = np.bincount(occluder, minlength=len(depth)) - CLEARLY * np.bincount(hidden, minlength=len(depth))
+    return (member @ as_a_whole > 0.5) | (_local_means(tracks, per_track, member @ occludes > 0.5) > LOCAL_VOTES)
 
 
 def _groups(

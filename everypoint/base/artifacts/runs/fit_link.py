@@ -25,8 +25,8 @@ def link_path(video: Path, preset: str, part: str = "") -> Path:
     return video / "optimize" / preset / (f"{NAME}-{part}" if part else NAME)
 
 
-def link_fits_of(output: Path) -> None:
-    """Link the fits of the job that writes ``VIDEO/optimize/PRESET/.KEY/FILE`` or ``VIDEO/window/PRESET/.KEY/PART``."""
+def set_link_for(output: Path) -> None:
+    """Choose where :func:`linked` puts its link, by the job's output ``VIDEO/{optimize,window}/PRESET/.KEY/NAME``."""
     global _link
     match output.parts:
         case [*video, "optimize" | "window" as stage, preset, key, name] if KEYED.fullmatch(key):

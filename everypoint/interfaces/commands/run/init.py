@@ -123,7 +123,8 @@ def _experiment_text(arguments: argparse.Namespace) -> str:
     project = {} if is_named or not CONFIG.exists() else read_yaml(CONFIG)
     source = {key: project[key] for key in ("videos", "dataset") if key in project} or _source(arguments)
     text = re.sub(r"(?m)^(videos|dataset):.*\n", "", text)
-    return re.sub(r"(?m)^(?!#)", lambda _: "".join(map(_yaml, source.items())), text, count=1)
+    first_key = r"(?m)^(?!#)"  # after the comments at the top
+    return re.sub(first_key, lambda _: "".join(map(_yaml, source.items())), text, count=1)
 
 
 def _tapvid_protocol(dataset: str, methods: list[str]) -> dict[str, Any]:

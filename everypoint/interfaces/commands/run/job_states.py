@@ -30,15 +30,16 @@ class JobState(NamedTuple):
     part: str
 
     @classmethod
-    def of(cls, log: str, state: str) -> JobState:
-        """The job of ``VIDEO/logs/STAGE.NAME.PART.log``, or of a shard's ``logs/PRESET.NUMBER.log``."""
+    def from_log_path(cls, log: str, state: str) -> JobState:
+        """The job of ``VIDEO/logs/STAGE.NAME.PART.log``, of a shard's ``logs/PRESET.NUMBER.log``, or of the report."""
         video, has_video, stem = log.removesuffix(".log").partition("/logs/")
         if not has_video:
-            preset, _, number = video.rpartition("/")[2].rpartition(".")
-            return cls(log, state, "", *(("shard", preset, number) if preset else (number, "", "")))
+            preset, is_shard, number = (stem := Path(log).stem).rpartition(".")
+            return cls(log, state, "", "shard", preset, number) if is_shard else cls(log, state, "", stem, "", "")
         stage, _, rest = stem.replace("/", ".", 1).partition(".")
-        part = found[0] if (found := re.search(r"\d+of\d+$", rest)) else ""
-        return cls(log, state, video, stage.removesuffix("_part"), rest.removesuffix(part).removesuffix("."), part)
+        found = re.fullmatch(r"(?:(.+)\.)?(\d+of\d+)", rest)
+        name, part = found.groups("") if found else (rest, "")
+        return cls(log, state, video, stage.removesuffix("_part"), name, part)
 
 
 def job_states(results: Path, recorded: Mapping[str, Any], written: float, *, is_active: bool) -> list[JobState]:
@@ -50,13 +51,14 @@ def job_states(results: Path, recorded: Mapping[str, Any], written: float, *, is
         written: when it last did so.
         is_active: whether the driver lives.
     """
-    states = {log: state for log, state in recorded.items() if log.endswith(".log") and state != "done"}  # see below
+    # A finished job counts only while its log exists, since the user may have deleted its video's folder.
+    states = {log: state for log, state in recorded.items() if log.endswith(".log") and state != "done"}
     beating, succeeded = set[str](), set[str]()
     for folder, names in _log_folders(results):
         for name in names:
             if found := LOG.fullmatch(name):
                 log = f"{folder}/{found[1]}.log"
-                states[log] = recorded.get(log, "")  # a job is no longer done once its folder is deleted
+                states[log] = recorded.get(log, "")
             elif found := HEARTBEAT.fullmatch(name):
                 beating.add(f"{folder}/{found[1]}.log")
             elif (found := SUCCESS.fullmatch(name)) and f"{found[1]}.error.json" not in names:
@@ -72,13 +74,16 @@ def job_states(results: Path, recorded: Mapping[str, Any], written: float, *, is
             state = "waiting"
         else:
             state = _from_files(results / log, known, is_active=is_active)
-        jobs += [JobState.of(log, state)] if state else []
+        jobs += [JobState.from_log_path(log, state)] if state else []
     return jobs
 
 
 def _from_files(log: Path, known: str, *, is_active: bool) -> str:
-    """The state of a job that no process is working on; empty if it is unfinished, but the last run did not want it."""
-    if record_path(log).exists():  # a job writes it first and removes it last, so a killed one has it too
+    """The state of a job that no process is working on; empty if it is unfinished, but the last run did not want it.
+
+    ``known`` is the state that the driver has recorded, if any.
+    """
+    if record_path(log).exists():  # the error record, which a job removes last, so a killed one has it too
         return "waiting" if known == "started" and is_active else "failed"  # the driver may have submitted it again
     if known == "waiting":
         return known

@@ -12,7 +12,7 @@ from everypoint.pipeline.stages.framework.declaration import all_stages
 
 
 @functools.cache
-def select_whole_stages() -> None:
+def patch_until_and_omit_from() -> None:
     """Patch Snakemake, once per process."""
     from snakemake.dag import DAG  # which cannot be the first import of Snakemake
 

@@ -160,7 +160,7 @@ class Command:
         """Restore or compute the result. Options are parsed only now, since a plug-in may start CUDA."""
         flags, step = self._flags, self._step
         if self._is_trial:
-            self._try()
+            self._run_trial()
             return
         if not self._is_for_a_run:
             trial.check_output(step, flags.output)
@@ -173,7 +173,7 @@ class Command:
             with contextlib.suppress(ResourceError):  # the job must not fail, since Snakemake would delete its result
                 retire_others(step.stage, self._folder, store)
 
-    def _try(self) -> None:
+    def _run_trial(self) -> None:
         """Compute what the edited flags ask for, under the key that they give."""
         stage, flags, step = self._stage, self._flags, self._step
         if flags.why == RESTORING:

@@ -5,6 +5,7 @@ import os
 from pathlib import Path
 
 from everypoint.base.artifacts.runs.key import KEY_FILE, Key, files_in, load_key
+from everypoint.base.artifacts.runs.result import KEYED
 from everypoint.data.video.sources.content import content_of
 from everypoint.errors import InputError, shown
 from everypoint.pipeline.stages.framework.declaration import Step
@@ -24,10 +25,11 @@ def default_output(step: Step, key: Key) -> Path:
 
 
 def check_output(step: Step, output: Path) -> None:
-    """Raise :class:`InputError` unless a job may write outside of a run, where it takes over the whole folder."""
+    """Raise :class:`InputError` unless the output's folder is empty, an unfinished trial, or this step's result."""
     stage, folder = step.stage, step.stage.folder_of(output)
     key = load_key(folder / KEY_FILE)
-    is_unfinished = key is not None and not key.files
+    is_of_a_run = folder.parts[:1] != (TRIALS,) and any(map(KEYED.fullmatch, folder.resolve().parts[-2:]))
+    is_unfinished = key is not None and not key.files and not is_of_a_run
     own = key.files if key and (key.owner, key.parts.get("stage")) == (owner_of(step), stage.folder) else {}
     has_other_files = not is_unfinished and set(files_in(folder, ["*"])).difference(own)
     if has_other_files or (stage.outputs and output.name != stage.result):

@@ -15,6 +15,7 @@ from everypoint.base.artifacts.runs import fit_link
 from everypoint.base.artifacts.runs.heartbeat import RUN_LOCK, SILENCE, lock_path
 from everypoint.base.artifacts.runs.result import record_path
 from everypoint.base.host.progress import Progress
+from everypoint.interfaces.commands.run.job_states import JobState
 from everypoint.interfaces.commands.run.status import status
 from everypoint.pipeline.plan.display.job_record import RECORD, add_to_record
 
@@ -94,6 +95,19 @@ def test_the_rows_of_fits_and_of_other_loops(tmp_path):
     assert text.endswith("old optimize cadex 1,200 of 5,000 steps 0.52 px 80.0 (final)")
 
 
+@pytest.mark.parametrize(
+    ("log", "expected"),
+    [
+        ("a/logs/optimize.fold1of5.log", ("a", "optimize", "fold1of5", "")),
+        ("a/logs/window.v1.5.2of4.log", ("a", "window", "v1.5", "2of4")),
+        ("logs/quick.00003.log", ("", "shard", "quick", "00003")),
+        ("report/report.log", ("", "report", "", "")),
+    ],
+)
+def test_the_name_of_a_log_tells_its_job(log, expected):
+    assert JobState.from_log_path(log, "done")[2:] == expected
+
+
 def test_the_time_left_respects_a_limit():
     training = Progress(1000, "training", max_seconds=40, clock=iter([0, 10, 10]).__next__)
     training.advance(10)
@@ -127,7 +141,7 @@ def test_a_missing_folder_gets_a_sentence(tmp_path, monkeypatch, capsys):
 def test_the_link_of_a_fit_replaces_nothing_and_does_not_outlast_its_job(tmp_path, monkeypatch, caplog):
     monkeypatch.setattr(fit_link, "_link", None)
     (folder := tmp_path / "clip/optimize/cadex" / f".{'0' * 20}").mkdir(parents=True)
-    fit_link.link_fits_of(folder / "model.pt")
+    fit_link.set_link_for(folder / "model.pt")
     link = folder.with_name("in-progress")
     link.symlink_to("of a killed fit")
     with fit_link.linked(folder):

@@ -42,6 +42,7 @@ def test_an_ablation_starts_from_the_recipe_of_its_paper(paper):
 DIFFERS = "full differs from the published recipe of CaDeX++: "
 HIDDEN = "The figures of Song et al., ECCV 2024 will not be shown: "
 SHORT = {"optimize": {"steps": 5}}
+INHERITED = "overrides.all.optimize.steps has no effect on more; change it in variants.full."
 
 
 @pytest.mark.slow_repeats
@@ -53,6 +54,7 @@ SHORT = {"optimize": {"steps": 5}}
         ({"overrides": {"all": {"flow": {"iterations": 2}}}}, DIFFERS + "flow.iterations is 2 instead of 20."),
         ({"frames": {"resize": [256, 256]}}, DIFFERS + "frames are 256x256 instead of 854x480."),
         ({"overrides": {"all": SHORT}}, "overrides.all.optimize.steps has no effect on full;"),
+        ({"overrides": {"all": SHORT}, "variants": {"more": {"preset": "full"}}, "methods": ["more"]}, INHERITED),
         ({"methods": ["cadex-fast"]}, "cadex-fast differs from the published recipe of CaDeX++ in "),
         ({"frames": {"max_frames": 2}}, HIDDEN + "they cover all 30 videos of tapvid-davis in full length."),
         ({"evaluate": {"query_modes": ["first"]}}, HIDDEN + "their query mode is strided."),
