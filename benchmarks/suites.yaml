@@ -96,7 +96,11 @@ scripts:
   cores: {command: speed/cores.py, trackers: [quick], timing: true, by_name: true}
   first-run: {command: speed/first_run.py demo, timing: true, trackers: [quick, cadex-fast, omnimotion-fast]}
   noise: {command: accuracy/gate.py --noise, by_name: true}
-  seeds: {command: accuracy/seeds.py, trackers: [cadex-fast, omnimotion-fast], by_name: true}
+  seeds:
+    command: accuracy/seeds.py --clips india judo camel bmx-trees
+    trackers: [cadex-fast, omnimotion-fast]
+    by_name: true
+  seeds-shared: {command: accuracy/seeds.py --shared-tracks, trackers: [cadex-fast, omnimotion-fast], by_name: true}
   long-steps: {command: accuracy/long_videos.py steps, trackers: [quick], by_name: true}
   long-replay: {command: accuracy/long_videos.py replay, trackers: [quick], by_name: true}
   labels: {command: accuracy/labels.py, trackers: [draft, quick], revision: 3}

@@ -113,7 +113,7 @@ def test_a_ready_experiment_runs(name, benchmark):
 
 
 @pytest.mark.slow
-def test_the_thesis_shares_its_long_tracks(workspace):
+def test_the_variants_of_the_thesis_share_the_long_tracks_of_each_seed(workspace):
     folder = workspace(**READY["thesis"], methods=list(READY["thesis"]["variants"]), overrides={})
     for name in "ab":
         add_scene(folder.videos, name)
@@ -121,7 +121,7 @@ def test_the_thesis_shares_its_long_tracks(workspace):
     assert jobs == {
         "frames": 2,
         "queries": 2,
-        "long_tracks": 2,
+        "long_tracks": 6,
         "optimize": 36,
         "surfaces": 12,
         "tracks": 36,
