@@ -169,7 +169,7 @@ def test_a_video_s_own_seed_leaves_the_others_alone(workflow):
 @pytest.mark.slow
 def test_a_new_seed_runs_alone_and_gives_another_model(workflow):
     workflow.configure(**deep_merge(workflow.keys, {"seeds": [0, 1], "methods": ["base"]}))
-    assert [job for job in workflow.finished().jobs if "base-seed1" not in job] == ["report"]
+    assert [job for job in workflow.finished().jobs if "-seed1" not in job] == ["report"]
     [row] = table_of(workflow)
     assert (row["seeds"], row["videos"]) == ("2", "2")
     assert float(row["temporal_coherence_std"]) > 0
