@@ -103,7 +103,9 @@ def test_the_chains_commands_lead_from_three_videos_to_a_scored_report(everypoin
         configure(tmp_path, {"overrides": {"all": SHORT}, "overlay": {"enabled": False}})
     rows = rows_of(tmp_path / "results/metrics.csv")
     assert {row["video"] for row in rows if float(row["average_jaccard"]) > 0.2} == {*scenes, ""}  # the mean
-    assert "Rejected by the appearance check" in (tmp_path / "results/report.html").read_text("utf-8")
+    page = (tmp_path / "results/report.html").read_text("utf-8")
+    assert "Rejected by the cycle check" in page
+    assert "Rejected by the appearance check" not in page  # it needs longer gaps than three frames have
 
     copy = shutil.copytree(
         tmp_path, tmp_path_factory.mktemp("pasted") / "copy", ignore=shutil.ignore_patterns("results", ".*")

@@ -44,7 +44,7 @@ def test_resumed_equals_uninterrupted_bit_for_bit(tmp_path):
     lines = [(path.parent / "train.jsonl").read_text() for path in (whole, resumed)]
     assert lines[0] == lines[1]
     row = json.loads(lines[0].splitlines()[-1])
-    assert {f"v_{name}" for name in MEASURES} <= row.keys()
+    assert {f"v_{name}" for name in MEASURES} - row.keys() == {"v_ate_occ"}  # no point is occluded
     torch.manual_seed(0)
     assert not torch.equal(one["fnet.conv1.weight"], PipsNetwork().fnet.conv1.weight)
 
