@@ -89,8 +89,7 @@ def run(job: Job, work: Callable[[], None]) -> None:
     with code 75, see :mod:`everypoint.pipeline.jobs.slurm`.
     """
     devices.share(job.per_gpu)
-    if job.outputs:
-        fit_link.set_link_for(job.outputs[0])
+    work = fit_link.for_job(job.outputs)(work)
     if job.assets:
         os.environ["EVERYPOINT_ASSETS"] = job.assets
     if (log := job.log) is None:

@@ -7,7 +7,8 @@ import contextlib
 import logging
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from contextvars import ContextVar
 from pathlib import Path
 
 from everypoint.base.artifacts.runs.heartbeat import last_beats, lock_path
@@ -17,7 +18,7 @@ NAME = "in-progress"
 LOGGED = re.compile(r": train\.jsonl and any snapshots are in (.+)")
 
 logger = logging.getLogger(__name__)
-_link: Path | None = None  # of the fits of this process
+_link: ContextVar[Path | None] = ContextVar("link of the running job", default=None)
 
 
 def link_path(video: Path, preset: str, part: str = "") -> Path:
@@ -25,12 +26,18 @@ def link_path(video: Path, preset: str, part: str = "") -> Path:
     return video / "optimize" / preset / (f"{NAME}-{part}" if part else NAME)
 
 
-def set_link_for(output: Path) -> None:
-    """Choose where :func:`linked` puts its link, by the job's output ``VIDEO/{optimize,window}/PRESET/.KEY/NAME``."""
-    global _link
-    match output.parts:
+@contextlib.contextmanager
+def for_job(outputs: Sequence[Path]) -> Iterator[None]:
+    """Within the block, :func:`linked` puts its link beside the output ``VIDEO/{optimize,window}/PRESET/.KEY/NAME``."""
+    link = None
+    match outputs[0].parts if outputs else ():
         case [*video, "optimize" | "window" as stage, preset, key, name] if KEYED.fullmatch(key):
-            _link = link_path(Path(*video), preset, name if stage == "window" else "")
+            link = link_path(Path(*video), preset, name if stage == "window" else "")
+    token = _link.set(link)
+    try:
+        yield
+    finally:
+        _link.reset(token)
 
 
 @contextlib.contextmanager
@@ -38,7 +45,7 @@ def linked(folder: Path) -> Iterator[None]:
     """Keep the link to a fit's folder within the block, and log it. Without a link, the log names the folder."""
     shown = folder
     with contextlib.ExitStack() as stack:
-        if link := _link:
+        if link := _link.get():
             with contextlib.suppress(OSError):  # Windows and some file systems refuse links
                 link.parent.mkdir(parents=True, exist_ok=True)
                 _remove(link)

@@ -138,13 +138,11 @@ def test_a_missing_folder_gets_a_sentence(tmp_path, monkeypatch, capsys):
 
 
 @pytest.mark.skipif(os.name == "nt", reason="links need a privilege")
-def test_the_link_of_a_fit_replaces_nothing_and_does_not_outlast_its_job(tmp_path, monkeypatch, caplog):
-    monkeypatch.setattr(fit_link, "_link", None)
+def test_the_link_of_a_fit_replaces_nothing_and_does_not_outlast_its_job(tmp_path, caplog):
     (folder := tmp_path / "clip/optimize/cadex" / f".{'0' * 20}").mkdir(parents=True)
-    fit_link.set_link_for(folder / "model.pt")
     link = folder.with_name("in-progress")
     link.symlink_to("of a killed fit")
-    with fit_link.linked(folder):
+    with fit_link.for_job([folder / "model.pt"]), fit_link.linked(folder):
         job(tmp_path, FIT, "started", START, age=0)
         fit_link.remove_stale_links(tmp_path)
         assert link.samefile(folder)
@@ -155,6 +153,6 @@ def test_the_link_of_a_fit_replaces_nothing_and_does_not_outlast_its_job(tmp_pat
     fit_link.remove_stale_links(tmp_path)
     assert not link.is_symlink()
     link.write_text("the user's")
-    with caplog.at_level("INFO"), fit_link.linked(folder):
+    with caplog.at_level("INFO"), fit_link.for_job([folder / "model.pt"]), fit_link.linked(folder):
         assert caplog.messages[-1].endswith(str(folder))
     assert link.read_text() == "the user's"

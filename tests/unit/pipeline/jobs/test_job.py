@@ -16,7 +16,7 @@ import numpy as np
 import pytest
 
 from everypoint.base.artifacts import atomic, locks, read_errors
-from everypoint.base.artifacts.runs import events
+from everypoint.base.artifacts.runs import events, fit_link
 from everypoint.base.host import progress
 from everypoint.errors import ArtifactError, InputError
 from everypoint.pipeline.jobs import job
@@ -50,6 +50,19 @@ def test_success_leaves_a_log_and_no_record(fields):
     run(fields, lambda number: logging.getLogger("everypoint.x").warning("seen %d", number), number=7)
     assert "seen 7" in log_of(fields)
     assert not job.record_path(fields.log).exists()
+
+
+def test_only_the_fits_within_a_job_get_its_link(fields, tmp_path):
+    folder = tmp_path / "clip/optimize/cadex" / f".{'0' * 20}"
+    fields.outputs, has_link = [folder / "model.pt"], []
+
+    def fit():
+        with fit_link.linked(folder):
+            has_link.append(folder.with_name(fit_link.NAME).is_symlink())
+
+    run(fields, fit)
+    fit()
+    assert has_link == [True, False]
 
 
 def test_a_watched_job_tells_how_far_it_is(fields, tmp_path, monkeypatch):
