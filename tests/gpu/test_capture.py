@@ -59,6 +59,7 @@ def follow(mine: Trainer, other: Trainer) -> None:
 def test_captured_steps_are_the_steps(name, caplog):
     """Each by itself: over many steps, differences in the last digits grow."""
     plain, captured = (trainer_of(name, "cuda", capture=choice, **SLOW) for choice in ("never", "always"))
+    caplog.clear()  # of warnings that a model lacks what one of the rates is for
     seen = set()
     for step in range(STEPS):
         with caplog.at_level(logging.WARNING):
@@ -71,7 +72,7 @@ def test_captured_steps_are_the_steps(name, caplog):
     assert len(seen) == STEPS  # something is trained
     assert captured.captured.recorded >= 1
     assert captured.captured.replayed >= STEPS // 2
-    assert not [record for record in caplog.records if "long_points has no effect" not in record.message]
+    assert not caplog.records
 
 
 @pytest.mark.parametrize("name", ["omnimotion", "cadex-nomatch"])

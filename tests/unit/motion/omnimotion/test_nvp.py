@@ -293,9 +293,10 @@ def test_bound():
 def test_inverse_is_exact_on_a_gpu(trained, tf32):
     before = torch.backends.cuda.matmul.allow_tf32
     torch.backends.cuda.matmul.allow_tf32 = tf32
+    points = box_points().cuda()
     try:
         with torch.device("cuda"):
-            back, detour = errors(copy.deepcopy(trained).cuda(), box_points().cuda())
+            back, detour = errors(copy.deepcopy(trained).cuda(), points)
     finally:
         torch.backends.cuda.matmul.allow_tf32 = before
     assert back.max() < 1e-5
