@@ -95,6 +95,11 @@ class OptimizeOptions(Options):
     )
 
     @property
+    def compiles_on_cuda(self) -> bool:
+        """Whether a fit on a GPU tries the compiled step."""
+        return self.compile == "always" or (self.compile == "auto" and self.steps >= LONG_FIT_STEPS)
+
+    @property
     def losses(self) -> list[str]:
         """The names of the enabled ``extra_losses``."""
         return [name for name, weight in self.extra_losses.items() if weight]

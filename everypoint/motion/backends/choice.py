@@ -5,7 +5,7 @@ import logging
 
 import torch
 
-from everypoint.config.optimize import LONG_FIT_STEPS, OptimizeOptions
+from everypoint.config.optimize import OptimizeOptions
 from everypoint.errors import ResourceError, first_line
 from everypoint.motion.backends.base import Backend
 from everypoint.motion.backends.check import Trial, deviations
@@ -32,8 +32,7 @@ def choose(options: OptimizeOptions, device: torch.device, trial: Trial) -> Back
 
     Otherwise the plain one follows after a warning, or a :class:`ResourceError` if ``optimize.compile`` is ``always``.
     """
-    pays = device.type == "cuda" and options.steps >= LONG_FIT_STEPS
-    if options.compile == "never" or (options.compile == "auto" and not pays):
+    if not options.compiles_on_cuda or (options.compile == "auto" and device.type != "cuda"):
         return uncompiled(options, device)
     fast = Cuda(options.matmul, half_precision=options.precision == "auto")
     complaint = _complaint(fast, trial) if device.type == "cuda" else f"it needs CUDA, but the device is {device.type}"

@@ -3,7 +3,7 @@
 The methods of flow, features and depth state their own cost (:mod:`everypoint.config`). The rest is here. Seconds are
 those of one core of a Xeon at 2 GHz; ``benchmarks/speed/costs.py`` compares them with the records of any run. The part
 that stays on the host comes from ``benchmarks/speed/host.py``.
-On a GPU only the rest is divided by the stage's ``gpu_speed``, a careful guess until it is measured.
+On a GPU only the rest is divided by the stage's ``gpu_speed``, a careful guess. Only the compiled fits are measured.
 
 Jobs request a multiple of the estimate, since a job that is killed for its time or memory costs more than one that
 requested too much. Each new try requests more.
@@ -49,6 +49,8 @@ LEAST_MINUTES, LEAST_MB = 10, 500
 # Cores that one GPU replaces, such that the published schedules take their authors' times: 8.5 hours for OmniMotion on
 # an A100, and under one hour for CaDeX++ on an RTX 2080 Ti. The slack covers OmniMotion's 13 hours on an RTX 4090.
 PUBLISHED_SPEED, PUBLISHED_SLACK = {"field": 117.0, "cadex": 7.0}, 1.55
+# Seconds of a compiled step with the published batch on an H200, and of compiling it (benchmarks/speed/gpu.py).
+COMPILED_STEP, COMPILING = {"field": 0.024, "cadex": 0.019}, 60.0
 GPU_PAYS = 600.0  # core seconds from which a job of a fast preset waits for a GPU
 MOST_SHARDS = 1024
 SWEEPS = 6  # of a walk and its refinement over all flows; flows that were dropped are computed again
@@ -260,6 +262,20 @@ def optimize(size: Size, preset: ModelPreset) -> Cost:
     seconds = min(chosen.steps * (0.004 + step.seconds), chosen.max_seconds or math.inf)
     memory = TORCH_MB + step.megabytes + 3 * table_bytes(size, preset) / 1e6
     return Cost(seconds, memory, disk=preset.model.disk(size) + 300 * chosen.steps / chosen.log_every)
+
+
+def compiled_fit(size: Size, preset: ModelPreset) -> float | None:
+    """The seconds of a published model's compiled steps on an H200; None for other fits, which are not measured.
+
+    Smaller steps than the published ones count as much as those, since they need about as many launches.
+    """
+    model, chosen = preset.model, preset.optimize
+    if preset.long_tracks or model.kind not in COMPILED_STEP or not chosen.compiles_on_cuda:
+        return None
+    if chosen.precision != "auto":
+        return None
+    larger = max(1.0, model.step_cost(size).seconds / type(model)().step_cost(size).seconds)
+    return COMPILING + min(chosen.steps * larger * COMPILED_STEP[model.kind], chosen.max_seconds or math.inf)
 
 
 def windows(size: Size, preset: ModelPreset) -> tuple[Size, int]:

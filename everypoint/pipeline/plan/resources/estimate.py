@@ -29,6 +29,7 @@ LOGS = 700  # bytes of the log and the benchmark of one job
 KEY_FRAMES_NOTE = (
     "times assume fast motion in every frame; slow videos need fewer key frames, and as little as a quarter of the time"
 )
+GPU_NOTE = "compiled fits have the pace of an H200, and other GPU hours are a guess: time one video first"
 
 logger = logging.getLogger(__name__)
 
@@ -112,7 +113,7 @@ def _job(needs: Needs, step: Step, *, done: bool) -> JobEstimate:
     disk = LOGS + (0.0 if temporary else cost.disk)
     work = Work(pairs, disk, core_seconds=seconds)
     if on_gpu:
-        work = Work(pairs, disk, gpu_seconds=seconds, device_seconds=seconds * needs.timing(step).gpu_use)
+        work = Work(pairs, disk, gpu_seconds=seconds, device_seconds=seconds * needs.expected_with_gpu(step).gpu_use)
     scratch = cost.disk if stage == "window" else 0.0
     return JobEstimate(stage, work, done, scratch, step.name, cost.device_megabytes if on_gpu else 0.0)
 
@@ -149,7 +150,7 @@ def estimate(plan: Plan, coming: Coming | None = None, *, cluster: bool = False)
             f"{some(unreadable, UNREADABLE_SHOWN)}. {effect}."
         )
     timings = _gpu_timings(every)
-    lines += [*lines_by_method(timings, _gpu_peaks(every), plan.config.jobs.per_gpu), *gpu_lines(timings, "video")]
+    lines += [*lines_by_method(timings, _gpu_peaks(every), plan.config.jobs.per_gpu), *gpu_lines(timings, GPU_NOTE)]
     if any(preset.uses_key_frames for preset in plan.presets.values()):
         lines.append(KEY_FRAMES_NOTE)
     lines.append(f"on disk: {_by_stage(every)}; report {amount(page)}")

@@ -62,14 +62,14 @@ def in_hours(seconds: float) -> str:
     return f"{seconds / 3600:{'.0f' if seconds >= 36_000 else '.2g'}}"
 
 
-def gpu_lines(timings: Mapping[str, Timing], unit: str) -> list[str]:
-    """The lines of a dry run about the jobs that hold a GPU, by their kind. ``unit`` is a video or a shard."""
+def gpu_lines(timings: Mapping[str, Timing], note: str) -> list[str]:
+    """The lines of a dry run about the jobs that hold a GPU, by their kind. ``note`` tells how sure that is."""
     if not timings:
         return []
     whole = Timing.total(timings.values())
     lines = [
         f"jobs with a GPU work {in_hours(whole.device)} hours on it, and {in_hours(whole.host)} hours on the host",
-        f"GPU hours are a guess that has not been measured on any GPU: time one {unit} first",
+        note,
     ]
     idle = [
         f"{name} ({1 - timing.gpu_use:.0%} of the time)"

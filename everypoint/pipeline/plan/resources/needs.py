@@ -115,10 +115,16 @@ class Needs:
             return None
         return costs.PUBLISHED_SPEED.get(step.preset.model.kind)
 
+    def expected_with_gpu(self, step: Step, threads: int = 1) -> Timing:
+        """:meth:`timing` with the measured pace of a compiled fit. Requests ignore it, since a node may not compile."""
+        timing = self._with_gpu(step, max(1, threads))
+        measured = costs.compiled_fit(step.video.size, step.preset) if _only_fits(step) else None
+        return timing if measured is None else timing._replace(device=measured)
+
     def seconds(self, step: Step, threads: int = 1) -> float:
         """How long a job probably takes, without any reserve."""
         if self.on_gpu(step):
-            return self._with_gpu(step, max(1, threads)).seconds / self.plan.config.jobs.speed
+            return self.expected_with_gpu(step, threads).seconds / self.plan.config.jobs.speed
         cost = self.cost(step)
         if self._here() and sys.platform == "linux":
             cost = cost._replace(start=FORKED_SHARE * cost.start)

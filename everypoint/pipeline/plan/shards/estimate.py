@@ -33,6 +33,7 @@ SAMPLED, LARGEST = 96, 16  # clips whose headers are read: evenly spaced ones fo
 GPU_THREADS = 4
 SUPERVISOR_MB, WORKER_MB = 300, 400  # with pyarrow while it publishes; at least, while numba compiles
 DECODER_SECONDS = 0.1  # to start ffmpeg for a clip
+GPU_NOTE = "GPU hours are a guess, and assume no gain from the compiled step: time one shard first"
 BYTES_PER_POSITION, BYTES_PER_CLIP = 11.5, 1500
 
 
@@ -168,7 +169,7 @@ class Estimator:
             lines.append(f"free in {plan.results}: {amount(free_bytes(plan.results))}")
             if unreadable := [name for name in videos.entries if videos.source_size(name) is UNKNOWN]:
                 lines.append(f"The headers of {some(unreadable, 3)} among them cannot be read, or tell no length.")
-            lines += [*lines_by_method(with_gpu, peaks, plan.config.jobs.per_gpu), *gpu_lines(with_gpu, "shard")]
+            lines += [*lines_by_method(with_gpu, peaks, plan.config.jobs.per_gpu), *gpu_lines(with_gpu, GPU_NOTE)]
         return lines + [f"WARNING: {sentence}" for sentence in self.disk_warnings()]
 
     def _work(self, preset: str, counts: list[int]) -> str:

@@ -54,7 +54,7 @@ def test_a_gpu_hardly_shortens_the_refinement_of_many_points(lengths, preset, fr
 
 
 def test_the_lines_name_only_idle_time_that_matters():
-    hours, _, warning = gpu_lines({"a": Timing(3240, 360), "b": Timing(0, 6840), "c": Timing(360, 0)}, "video")
+    hours, _, warning = gpu_lines({"a": Timing(3240, 360), "b": Timing(0, 6840), "c": Timing(360, 0)}, "a note")
     assert hours == "jobs with a GPU work 2 hours on it, and 1 hours on the host"
     assert "idle in a (90% of the time). " in warning
 

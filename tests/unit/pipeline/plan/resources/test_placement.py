@@ -9,6 +9,7 @@ from snakemake.iocontainers import Wildcards
 from everypoint.base.artifacts import atomic
 from everypoint.config.trained.packages import COTRACKER, TINY_CUDA_NN
 from everypoint.pipeline.plan.files import workflow_folder
+from everypoint.pipeline.jobs.costs import COMPILED_STEP
 from everypoint.pipeline.plan.make import make_plan
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.resources.placement import AFTER, BEFORE, Placement
@@ -77,8 +78,23 @@ def test_the_tracks_of_a_refined_model_request_no_gpu():
 def test_omnimotion_requests_the_time_that_its_authors_report():
     _, needs = on_cluster("omnimotion")
     job = needs.plan.step("short", "optimize")
-    assert 8 <= needs.seconds(job) / 3600 <= 9
     assert 13 <= needs.minutes(job) / 60 <= 14
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("changes", "hours"),
+    [
+        ({}, 100_000 * COMPILED_STEP["field"] / 3600),
+        ({"model": {"sampler": {"pairs": 16}}}, 200_000 * COMPILED_STEP["field"] / 3600),
+        ({"model": {"sampler": {"pairs": 4}}}, 100_000 * COMPILED_STEP["field"] / 3600),
+        ({"optimize": {"compile": "never"}}, 8.5),
+        ({"optimize": {"precision": "float32"}}, 8.5),
+    ],
+)
+def test_omnimotion_is_expected_to_take_the_measured_time_only_if_it_is_compiled(changes, hours):
+    _, needs = on_cluster("omnimotion", overrides={"omnimotion": changes})
+    assert needs.seconds(needs.plan.step("short", "optimize")) / 3600 == pytest.approx(hours, rel=0.08)
 
 
 def test_only_the_jobs_that_import_a_package_get_its_environment(monkeypatch):
