@@ -1,21 +1,24 @@
-"""The back end for CUDA: 16 bits for the hidden layers, and ``torch.compile`` for all other operations."""
+"""The back end for CUDA: kernels with 16 bits for the hidden layers, and ``torch.compile`` for all other operations."""
 
 import contextlib
-from collections.abc import Callable
-from typing import Any, override
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any, override
 
-from everypoint.motion.backends import half
+import torch
+import torch.nn.functional as F
+from torch import Tensor
+
 from everypoint.motion.backends.base import COMPOUND, Backend
 from everypoint.motion.backends.compiling import run_compiled
-from everypoint.motion.layers.gabor import gabor_filter
-from everypoint.motion.layers.linear import hidden_layer, perceptron
+from everypoint.motion.layers.gabor import Gabor, gabor_filter
+from everypoint.motion.layers.grids import rectified_sum
+from everypoint.motion.layers.linear import Layer, hidden_layer, perceptron
 from everypoint.motion.layers.operations import plain, run_by
 
-HALF_FORMS: dict[Callable[..., Any], Callable[..., Any]] = {
-    perceptron: half.perceptron,
-    hidden_layer: half.hidden_layer,
-    gabor_filter: half.gabor_filter,
-}
+if TYPE_CHECKING:
+    from everypoint.motion.backends.kernels.perceptron import PackedLayers
+
+FIELD = torch.bfloat16  # the field gives colours and opacities, but no coordinates
 
 
 class Cuda(Backend):
@@ -23,16 +26,53 @@ class Cuda(Backend):
 
     def __init__(self, matmul: str, *, half_precision: bool) -> None:
         super().__init__("float16" if half_precision else matmul)
-        self._replacements = HALF_FORMS if half_precision else {}
+        self._half_precision = half_precision
 
     @override
     def step(self) -> contextlib.AbstractContextManager[None]:
-        return run_by(self._run)
+        return run_by(_Step(half_precision=self._half_precision).run)
 
-    def _run(self, operation: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
+
+class _Step:
+    """The operations of one step. The kernels are imported on first use, since Triton may be missing."""
+
+    def __init__(self, *, half_precision: bool) -> None:
+        self._packed: dict[tuple[Tensor, bool], PackedLayers] = {}
+        self._forms: dict[Any, Callable[..., Tensor]] = {rectified_sum: _rectified_sum}
+        if half_precision:
+            self._forms |= {perceptron: self._perceptron, hidden_layer: _hidden_layer, gabor_filter: _gabor_filter}
+
+    def run(self, operation: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
+        """Call an operation's own form for CUDA, or else its compiled one."""
         if operation in COMPOUND:
             return plain(operation)(*arguments, **options)
         with run_by(None):
-            if operation in self._replacements:
-                return self._replacements[operation](*arguments, **options)
+            if operation in self._forms:
+                return self._forms[operation](*arguments, **options)
             return run_compiled(operation, *arguments, **options)
+
+    def _perceptron(self, x: Tensor, layers: Sequence[Layer], slope: float, part: Tensor | None = None) -> Tensor:
+        from everypoint.motion.backends.kernels import perceptron as kernel
+
+        network = layers[-1].weight, torch.is_grad_enabled()  # what was packed without gradients would pass on none
+        if network not in self._packed:
+            self._packed[network] = kernel.PackedLayers(layers)
+        return kernel.perceptron(x, self._packed[network], slope, part)
+
+
+def _hidden_layer(x: Tensor, weight: Tensor, bias: Tensor) -> Tensor:
+    return F.linear(x.to(FIELD), weight.to(FIELD), bias.to(FIELD))
+
+
+def _gabor_filter(x: Tensor, gabor: Gabor, gain: Tensor | None = None) -> Tensor:
+    from everypoint.motion.backends.kernels import gabor as kernel
+
+    if x.shape[-1] != 3:  # encoded points
+        return run_compiled(gabor_filter, x, gabor, gain)
+    return kernel.gabor_filter(x, gabor, gain, FIELD)
+
+
+def _rectified_sum(table: Tensor, rows: Tensor, weights: Tensor, slope: float) -> Tensor:
+    from everypoint.motion.backends.kernels import rows as kernel
+
+    return kernel.rectified_sum(table, rows, weights, slope)

@@ -1,0 +1,314 @@
+"""A multilayer perceptron on tensor cores, which writes each hidden layer once.
+
+Activations are float16, whose 11 bits are those of TF32. Their gradients are bfloat16, whose range is that of float32,
+so the loss needs no scaling. Sums, biases, the outputs and the gradients of all parameters are float32.
+"""
+
+from collections.abc import Sequence
+from typing import Any, NamedTuple, cast, override
+
+import torch
+import triton
+import triton.language as tl
+from torch import Tensor
+from torch.autograd.function import once_differentiable
+
+from everypoint.motion.layers.linear import Layer
+
+ACTIVATION, GRADIENT = torch.float16, torch.bfloat16
+LEAST_TILE = 16  # side of a product on tensor cores
+PROGRAMS = 264  # that share a weight's gradient; a large GPU runs as many at once
+
+
+class Tiles(NamedTuple):
+    """The largest tile of a kernel. Its stages must fit the 99 KiB of shared memory that every recent GPU has."""
+
+    rows: int
+    columns: int
+    inner: int
+    warps: int
+    stages: int
+
+
+FORWARD = Tiles(128, 128, 64, 8, 3)
+BACKWARD = Tiles(128, 128, 64, 8, 3)
+WEIGHTS = Tiles(128, 128, 64, 8, 3)
+
+
+class PackedLayers:
+    """The parameters of a network in one tensor, and its 16-bit copies.
+
+    A step packs each network once, so that its calls add up one gradient instead of one per parameter.
+    """
+
+    def __init__(self, layers: Sequence[Layer]) -> None:
+        self._shapes = [(layer.weight.shape, layer.bias is not None) for layer in layers]
+        biases = [layer.bias for layer in layers if layer.bias is not None]
+        self.values = torch.cat([*(layer.weight.flatten() for layer in layers), *biases])
+        plain = self.values.detach()
+        self.exact = self.unpacked(plain)
+        self.forward = self.unpacked(plain.to(ACTIVATION))
+        self.backward = self.unpacked(plain.to(GRADIENT))
+
+    def unpacked(self, values: Tensor) -> list[Layer]:
+        """The layers as views of a tensor that has the layout of ``values``."""
+        weight_sizes = [shape.numel() for shape, _ in self._shapes]
+        bias_sizes = [shape[0] if has_bias else 0 for shape, has_bias in self._shapes]
+        parts = values.split(weight_sizes + bias_sizes)
+        weights, biases = parts[: len(self._shapes)], parts[len(self._shapes) :]
+        return [
+            Layer(weight.view(shape), bias if has_bias else None)
+            for weight, bias, (shape, has_bias) in zip(weights, biases, self._shapes, strict=True)
+        ]
+
+
+def perceptron(x: Tensor, layers: PackedLayers, slope: float, part: Tensor | None = None) -> Tensor:
+    """See :func:`everypoint.motion.layers.linear.perceptron`."""
+    part = None if part is None else part.contiguous()
+    rows = _Perceptron.apply(x.flatten(0, -2), layers.values, part, layers, slope)
+    return rows.unflatten(0, x.shape[:-1])
+
+
+class _Perceptron(torch.autograd.Function):
+    """The perceptron of rows [M, inputs]."""
+
+    @staticmethod
+    @override
+    def forward(ctx: Any, x: Tensor, _: Tensor, part: Tensor | None, layers: PackedLayers, slope: float) -> Tensor:
+        inputs = []
+        for number, (half, exact) in enumerate(zip(layers.forward, layers.exact, strict=True)):
+            inputs.append(x)
+            is_hidden = number < len(layers.exact) - 1
+            out = x.new_empty(len(x), len(half.weight), dtype=ACTIVATION if is_hidden else torch.float32)
+            _layer(x, half.weight.T, out, FORWARD, slope if is_hidden else None, _addend(exact, part))
+            x = out
+        ctx.save_for_backward(*inputs)
+        ctx.layers, ctx.slope, ctx.part_shape = layers, slope, None if part is None else part.shape
+        return x
+
+    @staticmethod
+    @once_differentiable
+    @override
+    def backward(ctx: Any, grad: Tensor) -> tuple[Tensor | None, ...]:
+        inputs, layers, slope = ctx.saved_tensors, ctx.layers, ctx.slope
+        grad_values = torch.zeros_like(layers.values)
+        grad_part = None if ctx.part_shape is None else grad.new_zeros(ctx.part_shape)
+        grad_layers = layers.unpacked(grad_values)
+        grad_addends = [_addend(layer, grad_part) for layer in grad_layers]
+        torch.sum(grad.unflatten(0, (len(grad_addends[-1]), -1)), 1, out=grad_addends[-1])
+        for number in reversed(range(1, len(inputs))):
+            x, grad_x = inputs[number], torch.empty_like(inputs[number], dtype=GRADIENT)
+            _add_weight_gradient(x, grad, grad_layers[number].weight)
+            _layer(grad, layers.backward[number].weight, grad_x, BACKWARD, slope, grad_addends[number - 1], gate=x)
+            grad = grad_x
+        _add_weight_gradient(inputs[0], grad, grad_layers[0].weight)
+        if not ctx.needs_input_grad[0]:
+            return None, grad_values, grad_part, None, None
+        grad_x = torch.empty_like(inputs[0])
+        _layer(grad, layers.backward[0].weight, grad_x, BACKWARD)
+        return grad_x, grad_values, grad_part, None, None
+
+
+def _addend(layer: Layer, part: Tensor | None) -> Tensor:
+    """What a layer adds to its products: its bias as one row [1, outputs], or else a row per ray [R, outputs]."""
+    return cast(Tensor, part) if layer.bias is None else layer.bias[None]
+
+
+def _side(size: int, largest: int) -> int:
+    """The side of a tile for a matrix with a side of ``size``."""
+    return min(max(triton.next_power_of_2(size), LEAST_TILE), largest)
+
+
+def _layer(
+    x: Tensor,
+    matrix: Tensor,
+    out: Tensor,
+    tiles: Tiles,
+    slope: float | None = None,
+    addend: Tensor | None = None,
+    gate: Tensor | None = None,
+) -> None:
+    """Write ``x`` [M, K] times ``matrix`` [K, N] to ``out``. Each row of ``addend`` [R, N] serves M / R rows.
+
+    In the forward pass, the addend is added, and a rectifier with ``slope`` follows. In the backward pass, ``gate``
+    [M, N] is the output of that rectifier. The product passes back through it, and its sums are added *to* ``addend``.
+    """
+    rows, (inner, columns) = len(x), matrix.shape
+    tile_columns = _side(columns, tiles.columns)
+    _layer_kernel[(triton.cdiv(rows, tiles.rows) * triton.cdiv(columns, tile_columns),)](
+        x,
+        matrix,
+        out,
+        addend,
+        gate,
+        rows,
+        *x.stride(),
+        *matrix.stride(),
+        *out.stride(),
+        SHARING=0 if addend is None or len(addend) == 1 else rows // len(addend),
+        SLOPE=slope,
+        INNER=inner,
+        COLUMNS=columns,
+        TILE_ROWS=tiles.rows,
+        TILE_COLUMNS=tile_columns,
+        TILE_INNER=_side(inner, tiles.inner if x.itemsize == 2 else tiles.inner // 2),
+        num_warps=tiles.warps,
+        num_stages=tiles.stages,
+        enable_fp_fusion=True,
+    )
+
+
+@triton.jit
+def _layer_kernel(
+    x: tl.tensor,
+    matrix: tl.tensor,
+    out: tl.tensor,
+    addend: tl.tensor,
+    gate: tl.tensor,
+    rows: tl.tensor,
+    x_row_stride: tl.tensor,
+    x_inner_stride: tl.tensor,
+    matrix_inner_stride: tl.tensor,
+    matrix_column_stride: tl.tensor,
+    out_row_stride: tl.tensor,
+    out_column_stride: tl.tensor,
+    SHARING: tl.constexpr,
+    SLOPE: tl.constexpr,
+    INNER: tl.constexpr,
+    COLUMNS: tl.constexpr,
+    TILE_ROWS: tl.constexpr,
+    TILE_COLUMNS: tl.constexpr,
+    TILE_INNER: tl.constexpr,
+) -> None:
+    # Successive programs share their rows, so that all but one find them in the cache.
+    across = tl.cdiv(COLUMNS, TILE_COLUMNS)
+    first_row = (tl.program_id(0) // across).to(tl.int64) * TILE_ROWS
+    columns = tl.program_id(0) % across * TILE_COLUMNS + tl.arange(0, TILE_COLUMNS)
+    row, column = first_row + tl.arange(0, TILE_ROWS)[:, None], columns[None, :]
+    total = tl.zeros((TILE_ROWS, TILE_COLUMNS), tl.float32)
+    for start in range(0, INNER, TILE_INNER):
+        inner = start + tl.arange(0, TILE_INNER)
+        left_at = row * x_row_stride + inner[None, :] * x_inner_stride
+        right_at = inner[:, None] * matrix_inner_stride + column * matrix_column_stride
+        left = tl.load(x + left_at, (row < rows) & (inner[None, :] < INNER), other=0.0)
+        right = tl.load(matrix + right_at, (inner[:, None] < INNER) & (column < COLUMNS), other=0.0)
+        total = tl.dot(left.to(right.dtype), right, total)
+    inside = (row < rows) & (column < COLUMNS)
+    if gate is not None:
+        total = tl.where(tl.load(gate + row * COLUMNS + column, inside) > 0, total, total * SLOPE)
+        _add_sums(addend, total, first_row, columns, rows, SHARING, COLUMNS, TILE_ROWS, TILE_COLUMNS)
+    elif addend is not None:
+        total = _plus(addend, total, first_row, columns, rows, SHARING, COLUMNS, TILE_ROWS, TILE_COLUMNS)
+        if SLOPE is not None:
+            total = tl.where(total > 0, total, total * SLOPE)
+    tl.store(out + row * out_row_stride + column * out_column_stride, total, inside)
+
+
+@triton.jit
+def _plus(
+    addend: tl.tensor,
+    tile: tl.tensor,
+    first_row: tl.tensor,
+    columns: tl.tensor,
+    rows: tl.tensor,
+    SHARING: tl.constexpr,
+    COLUMNS: tl.constexpr,
+    TILE_ROWS: tl.constexpr,
+    TILE_COLUMNS: tl.constexpr,
+) -> tl.tensor:
+    """A tile plus its rows of the addend. ``SHARING`` successive rows have the same one; 0 stands for all."""
+    if SHARING == 0:
+        tile += tl.load(addend + columns, columns < COLUMNS)[None, :]
+    elif TILE_ROWS % SHARING == 0:  # whole rays, whose rows need only one load
+        RAYS: tl.constexpr = TILE_ROWS // SHARING
+        ray = (first_row // SHARING + tl.arange(0, RAYS))[:, None]
+        shared = tl.load(addend + ray * COLUMNS + columns, (ray * SHARING < rows) & (columns < COLUMNS))
+        tile = (tile.reshape(RAYS, SHARING, TILE_COLUMNS) + shared[:, None, :]).reshape(TILE_ROWS, TILE_COLUMNS)
+    else:
+        row = first_row + tl.arange(0, TILE_ROWS)[:, None]
+        tile += tl.load(addend + row // SHARING * COLUMNS + columns, (row < rows) & (columns < COLUMNS))
+    return tile
+
+
+@triton.jit
+def _add_sums(
+    grad_addend: tl.tensor,
+    tile: tl.tensor,
+    first_row: tl.tensor,
+    columns: tl.tensor,
+    rows: tl.tensor,
+    SHARING: tl.constexpr,
+    COLUMNS: tl.constexpr,
+    TILE_ROWS: tl.constexpr,
+    TILE_COLUMNS: tl.constexpr,
+) -> None:
+    """The backward pass of :func:`_plus`: add each row of a tile of gradients to its row of ``grad_addend``."""
+    if SHARING == 0:
+        tl.atomic_add(grad_addend + columns, tl.sum(tile, 0), columns < COLUMNS, sem="relaxed")
+    elif TILE_ROWS % SHARING == 0:  # whole rays, which no other tile has
+        RAYS: tl.constexpr = TILE_ROWS // SHARING
+        ray = (first_row // SHARING + tl.arange(0, RAYS))[:, None]
+        sums = tl.sum(tile.reshape(RAYS, SHARING, TILE_COLUMNS), 1)
+        tl.store(grad_addend + ray * COLUMNS + columns, sums, (ray * SHARING < rows) & (columns < COLUMNS))
+    else:
+        row = first_row + tl.arange(0, TILE_ROWS)[:, None]
+        inside = (row < rows) & (columns < COLUMNS)
+        tl.atomic_add(grad_addend + row // SHARING * COLUMNS + columns, tile, inside, sem="relaxed")
+
+
+def _add_weight_gradient(x: Tensor, grad: Tensor, into: Tensor) -> None:
+    """Add the gradient [O, I] of a layer's weight, from its inputs ``x`` [M, I] and its outputs' ``grad`` [M, O]."""
+    rows, (outputs, inputs) = len(x), into.shape
+    tile_inputs, tile_outputs = _side(inputs, WEIGHTS.rows), _side(outputs, WEIGHTS.columns)
+    tiles = triton.cdiv(inputs, tile_inputs), triton.cdiv(outputs, tile_outputs)
+    steps = triton.cdiv(triton.cdiv(rows, WEIGHTS.inner), max(1, PROGRAMS // (tiles[0] * tiles[1])))
+    _weight_gradient_kernel[(*tiles, triton.cdiv(rows, steps * WEIGHTS.inner))](
+        x,
+        grad,
+        into,
+        rows,
+        steps * WEIGHTS.inner,
+        *x.stride(),
+        *grad.stride(),
+        TYPE=getattr(tl, str(GRADIENT).removeprefix("torch.")),
+        INPUTS=inputs,
+        OUTPUTS=outputs,
+        TILE_INPUTS=tile_inputs,
+        TILE_OUTPUTS=tile_outputs,
+        TILE_ROWS=WEIGHTS.inner,
+        num_warps=WEIGHTS.warps,
+        num_stages=WEIGHTS.stages,
+        enable_fp_fusion=True,
+    )
+
+
+@triton.jit
+def _weight_gradient_kernel(
+    x: tl.tensor,
+    grad: tl.tensor,
+    grad_weight: tl.tensor,
+    rows: tl.tensor,
+    rows_per_program: tl.tensor,
+    x_row_stride: tl.tensor,
+    x_input_stride: tl.tensor,
+    grad_row_stride: tl.tensor,
+    grad_output_stride: tl.tensor,
+    TYPE: tl.constexpr,
+    INPUTS: tl.constexpr,
+    OUTPUTS: tl.constexpr,
+    TILE_INPUTS: tl.constexpr,
+    TILE_OUTPUTS: tl.constexpr,
+    TILE_ROWS: tl.constexpr,
+) -> None:
+    source = tl.program_id(0) * TILE_INPUTS + tl.arange(0, TILE_INPUTS)
+    target = tl.program_id(1) * TILE_OUTPUTS + tl.arange(0, TILE_OUTPUTS)
+    total = tl.zeros((TILE_INPUTS, TILE_OUTPUTS), tl.float32)
+    for start in range(0, rows_per_program, TILE_ROWS):
+        row = (tl.program_id(2) * rows_per_program + start + tl.arange(0, TILE_ROWS)).to(tl.int64)
+        left_at = row[None, :] * x_row_stride + source[:, None] * x_input_stride
+        right_at = row[:, None] * grad_row_stride + target[None, :] * grad_output_stride
+        left = tl.load(x + left_at, (row[None, :] < rows) & (source[:, None] < INPUTS), other=0.0)
+        right = tl.load(grad + right_at, (row[:, None] < rows) & (target[None, :] < OUTPUTS), other=0.0)
+        total = tl.dot(left.to(TYPE), right.to(TYPE), total)
+    inside = (source[:, None] < INPUTS) & (target[None, :] < OUTPUTS)
+    tl.atomic_add(grad_weight + target[None, :] * INPUTS + source[:, None], total, inside, sem="relaxed")
