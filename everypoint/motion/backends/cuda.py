@@ -18,7 +18,7 @@ from everypoint.motion.layers.operations import plain, run_by
 if TYPE_CHECKING:
     from everypoint.motion.backends.kernels.perceptron import PackedLayers
 
-FIELD = torch.bfloat16  # the field gives colours and opacities, but no coordinates
+FIELD_TYPE = torch.bfloat16  # the field gives colours and opacities, but no coordinates
 
 
 class Cuda(Backend):
@@ -46,22 +46,24 @@ class _Step:
         """Call an operation's own form for CUDA, or else its compiled one."""
         if operation in COMPOUND:
             return plain(operation)(*arguments, **options)
-        with run_by(None):
-            if operation in self._forms:
+        with run_by(None):  # the operations within this one stay plain
+            if operation not in self._forms:
+                return run_compiled(operation, *arguments, **options)
+            with torch.cuda.device_of(arguments[0]):  # Triton launches on the current GPU, wherever its tensors are
                 return self._forms[operation](*arguments, **options)
-            return run_compiled(operation, *arguments, **options)
 
     def _perceptron(self, x: Tensor, layers: Sequence[Layer], slope: float, part: Tensor | None = None) -> Tensor:
         from everypoint.motion.backends.kernels import perceptron as kernel
 
-        network = layers[-1].weight, torch.is_grad_enabled()  # what was packed without gradients would pass on none
-        if network not in self._packed:
-            self._packed[network] = kernel.PackedLayers(layers)
-        return kernel.perceptron(x, self._packed[network], slope, part)
+        # The last weight identifies a network. Layers that were packed without gradients would not pass any on.
+        key = layers[-1].weight, torch.is_grad_enabled()
+        if key not in self._packed:
+            self._packed[key] = kernel.PackedLayers(layers)
+        return kernel.perceptron(x, self._packed[key], slope, part)
 
 
 def _hidden_layer(x: Tensor, weight: Tensor, bias: Tensor) -> Tensor:
-    return F.linear(x.to(FIELD), weight.to(FIELD), bias.to(FIELD))
+    return F.linear(x.to(FIELD_TYPE), weight.to(FIELD_TYPE), bias.to(FIELD_TYPE))
 
 
 def _gabor_filter(x: Tensor, gabor: Gabor, gain: Tensor | None = None) -> Tensor:
@@ -69,7 +71,7 @@ def _gabor_filter(x: Tensor, gabor: Gabor, gain: Tensor | None = None) -> Tensor
 
     if x.shape[-1] != 3:  # encoded points
         return run_compiled(gabor_filter, x, gabor, gain)
-    return kernel.gabor_filter(x, gabor, gain, FIELD)
+    return kernel.gabor_filter(x, gabor, gain, FIELD_TYPE)
 
 
 def _rectified_sum(table: Tensor, rows: Tensor, weights: Tensor, slope: float) -> Tensor:

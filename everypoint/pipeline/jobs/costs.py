@@ -265,7 +265,7 @@ def optimize(size: Size, preset: ModelPreset) -> Cost:
 
 
 def compiled_fit(size: Size, preset: ModelPreset) -> float | None:
-    """The seconds of a published model's compiled steps on an H200; None for other fits, which are not measured.
+    """The seconds of a compiled fit of OmniMotion or CaDeX++ on an H200; None for other fits, which are not measured.
 
     Smaller steps than the published ones count as much as those, since they need about as many launches.
     """

@@ -15,7 +15,7 @@ from everypoint.base.artifacts.runs.heartbeat import last_beats, lock_path
 from everypoint.base.artifacts.runs.result import KEYED
 
 NAME = "in-progress"
-LOGGED = re.compile(r": train\.jsonl and any snapshots are in (.+)")
+LOGGED = re.compile(r": train\.jsonl and any snapshots are in (.+)")  # how `status` finds the folder in a log
 
 logger = logging.getLogger(__name__)
 _link: ContextVar[Path | None] = ContextVar("link of the running job", default=None)
@@ -28,7 +28,10 @@ def link_path(video: Path, preset: str, part: str = "") -> Path:
 
 @contextlib.contextmanager
 def for_job(outputs: Sequence[Path]) -> Iterator[None]:
-    """Within the block, :func:`linked` puts its link beside the output ``VIDEO/{optimize,window}/PRESET/.KEY/NAME``."""
+    """Within the block, :func:`linked` puts its link beside the output ``VIDEO/{optimize,window}/PRESET/.KEY/NAME``.
+
+    Jobs with other outputs get no link.
+    """
     link = None
     match outputs[0].parts if outputs else ():
         case [*video, "optimize" | "window" as stage, preset, key, name] if KEYED.fullmatch(key):

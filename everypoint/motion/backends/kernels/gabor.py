@@ -32,7 +32,8 @@ BACKWARD = Tiles(128, 2, 128, 1, 1)
 def gabor_filter(x: Tensor, gabor: Gabor, gain: Tensor | None, dtype: torch.dtype) -> Tensor:
     """See :func:`everypoint.motion.layers.gabor.gabor_filter`. ``x`` is [..., 3], and the result has ``dtype``."""
     gain = None if gain is None else gain.flatten(0, -2).contiguous()
-    return _Filter.apply(x.flatten(0, -2).contiguous(), gain, dtype, *gabor).unflatten(0, x.shape[:-1])
+    parameters = (values.contiguous() for values in gabor)
+    return _Filter.apply(x.flatten(0, -2).contiguous(), gain, dtype, *parameters).unflatten(0, x.shape[:-1])
 
 
 class _Filter(torch.autograd.Function):
@@ -104,7 +105,7 @@ def _forward_kernel(
     out: tl.tensor,
     rows: tl.tensor,
     FILTERS: tl.constexpr,
-    ROWS: tl.constexpr,
+    POINTS: tl.constexpr,
     TILE_ROWS: tl.constexpr,
     TILE_FILTERS: tl.constexpr,
     STAGES: tl.constexpr,
@@ -114,16 +115,16 @@ def _forward_kernel(
     exists = filters < FILTERS
     wx, wy, wz = _vectors(weight, filters, exists)
     mx, my, mz = _vectors(mu, filters, exists)
-    phase, width = tl.load(bias + filters, exists, other=0.0), tl.load(gamma + filters, exists, other=0.0)
-    for start in tl.range(0, ROWS, TILE_ROWS, num_stages=STAGES):
-        index = (tl.program_id(0) * ROWS + start + tl.arange(0, TILE_ROWS)).to(tl.int64)
+    phase, decay = tl.load(bias + filters, exists, other=0.0), tl.load(gamma + filters, exists, other=0.0)
+    for start in tl.range(0, POINTS, TILE_ROWS, num_stages=STAGES):
+        index = (tl.program_id(0) * POINTS + start + tl.arange(0, TILE_ROWS)).to(tl.int64)
         row = index[:, None]
         at, inside = row * FILTERS + column, (row < rows) & exists
         x, y, z = _vectors(points, index, index < rows)
         x, y, z = x[:, None], y[:, None], z[:, None]
         dx, dy, dz = x - mx, y - my, z - mz
         sine, _ = _sine_and_cosine(phase + x * wx + y * wy + z * wz)
-        value = sine * tl.exp(-0.5 * width * (dx * dx + dy * dy + dz * dz))
+        value = sine * tl.exp(-0.5 * decay * (dx * dx + dy * dy + dz * dz))
         if gain is not None:
             value *= tl.load(gain + at, inside)
         tl.store(out + at, value, inside)
@@ -146,7 +147,7 @@ def _backward_kernel(
     grad_gamma: tl.tensor,
     rows: tl.tensor,
     FILTERS: tl.constexpr,
-    ROWS: tl.constexpr,
+    POINTS: tl.constexpr,
     TILE_ROWS: tl.constexpr,
     TILE_FILTERS: tl.constexpr,
     STAGES: tl.constexpr,
@@ -156,25 +157,25 @@ def _backward_kernel(
     exists = filters < FILTERS
     wx, wy, wz = _vectors(weight, filters, exists)
     mx, my, mz = _vectors(mu, filters, exists)
-    phase, width = tl.load(bias + filters, exists, other=0.0), tl.load(gamma + filters, exists, other=0.0)
+    phase, decay = tl.load(bias + filters, exists, other=0.0), tl.load(gamma + filters, exists, other=0.0)
     zeros = tl.zeros((TILE_ROWS, TILE_FILTERS), tl.float32)
     grad_wx, grad_wy, grad_wz, grad_phase = zeros, zeros, zeros, zeros
-    grad_mx, grad_my, grad_mz, grad_width = zeros, zeros, zeros, zeros
-    for start in tl.range(0, ROWS, TILE_ROWS, num_stages=STAGES):
-        index = (tl.program_id(0) * ROWS + start + tl.arange(0, TILE_ROWS)).to(tl.int64)
+    grad_mx, grad_my, grad_mz, grad_decay = zeros, zeros, zeros, zeros
+    for start in tl.range(0, POINTS, TILE_ROWS, num_stages=STAGES):
+        index = (tl.program_id(0) * POINTS + start + tl.arange(0, TILE_ROWS)).to(tl.int64)
         row = index[:, None]
         at, inside = row * FILTERS + column, (row < rows) & exists
         x, y, z = _vectors(points, index, index < rows)
         x, y, z = x[:, None], y[:, None], z[:, None]
         dx, dy, dz = x - mx, y - my, z - mz
-        distance = dx * dx + dy * dy + dz * dz
+        squared = dx * dx + dy * dy + dz * dz
         sine, cosine = _sine_and_cosine(phase + x * wx + y * wy + z * wz)
-        grad_sine = tl.load(grad + at, inside, other=0.0) * tl.exp(-0.5 * width * distance)
+        grad_sine = tl.load(grad + at, inside, other=0.0) * tl.exp(-0.5 * decay * squared)
         if gain is not None:
             tl.store(grad_gain + at, grad_sine * sine, inside)
             grad_sine *= tl.load(gain + at, inside, other=0.0)
         grad_angle, grad_exponent = grad_sine * cosine, grad_sine * sine
-        pull = grad_exponent * width  # times (x - mu), it is the gradient of mu
+        pull = grad_exponent * decay  # times (x - mu), it is the gradient of mu
         grad_wx += grad_angle * x
         grad_wy += grad_angle * y
         grad_wz += grad_angle * z
@@ -182,7 +183,7 @@ def _backward_kernel(
         grad_mx += pull * dx
         grad_my += pull * dy
         grad_mz += pull * dz
-        grad_width += grad_exponent * distance
+        grad_decay += grad_exponent * squared
         grad_x = tl.sum(grad_angle * wx - pull * dx, 1)
         grad_y = tl.sum(grad_angle * wy - pull * dy, 1)
         grad_z = tl.sum(grad_angle * wz - pull * dz, 1)
@@ -190,4 +191,4 @@ def _backward_kernel(
     _add_vectors(grad_weight, filters, exists, tl.sum(grad_wx, 0), tl.sum(grad_wy, 0), tl.sum(grad_wz, 0))
     _add_vectors(grad_mu, filters, exists, tl.sum(grad_mx, 0), tl.sum(grad_my, 0), tl.sum(grad_mz, 0))
     tl.atomic_add(grad_bias + filters, tl.sum(grad_phase, 0), exists, sem="relaxed")
-    tl.atomic_add(grad_gamma + filters, -0.5 * tl.sum(grad_width, 0), exists, sem="relaxed")
+    tl.atomic_add(grad_gamma + filters, -0.5 * tl.sum(grad_decay, 0), exists, sem="relaxed")

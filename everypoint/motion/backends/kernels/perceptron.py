@@ -16,12 +16,16 @@ from torch.autograd.function import once_differentiable
 from everypoint.motion.layers.linear import Layer
 
 ACTIVATION, GRADIENT = torch.float16, torch.bfloat16
+LARGEST_ACTIVATION = tl.constexpr(torch.finfo(ACTIVATION).max)
 LEAST_TILE = 16  # side of a product on tensor cores
 PROGRAMS = 264  # that share a weight's gradient; a large GPU runs as many at once
 
 
 class Tiles(NamedTuple):
-    """The largest tile of a kernel. Its stages must fit the 99 KiB of shared memory that every recent GPU has."""
+    """The largest tile of a product [rows, inner] x [inner, columns], and how a program works on it.
+
+    Its stages must fit the 99 KiB of shared memory that every recent GPU has.
+    """
 
     rows: int
     columns: int
@@ -32,6 +36,7 @@ class Tiles(NamedTuple):
 
 FORWARD = Tiles(128, 128, 64, 8, 3)
 BACKWARD = Tiles(128, 128, 64, 8, 3)
+# A weight's gradient is the product [inputs, points] x [points, outputs].
 WEIGHTS = Tiles(128, 128, 64, 8, 3)
 
 
@@ -47,8 +52,8 @@ class PackedLayers:
         self.values = torch.cat([*(layer.weight.flatten() for layer in layers), *biases])
         plain = self.values.detach()
         self.exact = self.unpacked(plain)
-        self.forward = self.unpacked(plain.to(ACTIVATION))
-        self.backward = self.unpacked(plain.to(GRADIENT))
+        self.for_forward = self.unpacked(plain.to(ACTIVATION))
+        self.for_backward = self.unpacked(plain.to(GRADIENT))
 
     def unpacked(self, values: Tensor) -> list[Layer]:
         """The layers as views of a tensor that has the layout of ``values``."""
@@ -70,13 +75,13 @@ def perceptron(x: Tensor, layers: PackedLayers, slope: float, part: Tensor | Non
 
 
 class _Perceptron(torch.autograd.Function):
-    """The perceptron of rows [M, inputs]."""
+    """The perceptron of rows [M, inputs]. It also takes the packed values, so that autograd gives them a gradient."""
 
     @staticmethod
     @override
     def forward(ctx: Any, x: Tensor, _: Tensor, part: Tensor | None, layers: PackedLayers, slope: float) -> Tensor:
         inputs = []
-        for number, (half, exact) in enumerate(zip(layers.forward, layers.exact, strict=True)):
+        for number, (half, exact) in enumerate(zip(layers.for_forward, layers.exact, strict=True)):
             inputs.append(x)
             is_hidden = number < len(layers.exact) - 1
             out = x.new_empty(len(x), len(half.weight), dtype=ACTIVATION if is_hidden else torch.float32)
@@ -99,13 +104,14 @@ class _Perceptron(torch.autograd.Function):
         for number in reversed(range(1, len(inputs))):
             x, grad_x = inputs[number], torch.empty_like(inputs[number], dtype=GRADIENT)
             _add_weight_gradient(x, grad, grad_layers[number].weight)
-            _layer(grad, layers.backward[number].weight, grad_x, BACKWARD, slope, grad_addends[number - 1], gate=x)
+            weight = layers.for_backward[number].weight
+            _layer(grad, weight, grad_x, BACKWARD, slope, gate=x, grad_addend=grad_addends[number - 1])
             grad = grad_x
         _add_weight_gradient(inputs[0], grad, grad_layers[0].weight)
         if not ctx.needs_input_grad[0]:
             return None, grad_values, grad_part, None, None
         grad_x = torch.empty_like(inputs[0])
-        _layer(grad, layers.backward[0].weight, grad_x, BACKWARD)
+        _layer(grad, layers.for_backward[0].weight, grad_x, BACKWARD)
         return grad_x, grad_values, grad_part, None, None
 
 
@@ -127,25 +133,28 @@ def _layer(
     slope: float | None = None,
     addend: Tensor | None = None,
     gate: Tensor | None = None,
+    grad_addend: Tensor | None = None,
 ) -> None:
     """Write ``x`` [M, K] times ``matrix`` [K, N] to ``out``. Each row of ``addend`` [R, N] serves M / R rows.
 
     In the forward pass, the addend is added, and a rectifier with ``slope`` follows. In the backward pass, ``gate``
-    [M, N] is the output of that rectifier. The product passes back through it, and its sums are added *to* ``addend``.
+    [M, N] is the output of that rectifier. The product passes back through it, and its sums go into ``grad_addend``.
     """
     rows, (inner, columns) = len(x), matrix.shape
     tile_columns = _side(columns, tiles.columns)
+    rays = next((len(of) for of in (addend, grad_addend) if of is not None), 1)
     _layer_kernel[(triton.cdiv(rows, tiles.rows) * triton.cdiv(columns, tile_columns),)](
         x,
         matrix,
         out,
         addend,
         gate,
+        grad_addend,
         rows,
         *x.stride(),
         *matrix.stride(),
         *out.stride(),
-        SHARING=0 if addend is None or len(addend) == 1 else rows // len(addend),
+        PER_RAY=0 if rays == 1 else rows // rays,
         SLOPE=slope,
         INNER=inner,
         COLUMNS=columns,
@@ -165,6 +174,7 @@ def _layer_kernel(
     out: tl.tensor,
     addend: tl.tensor,
     gate: tl.tensor,
+    grad_addend: tl.tensor,
     rows: tl.tensor,
     x_row_stride: tl.tensor,
     x_inner_stride: tl.tensor,
@@ -172,7 +182,7 @@ def _layer_kernel(
     matrix_column_stride: tl.tensor,
     out_row_stride: tl.tensor,
     out_column_stride: tl.tensor,
-    SHARING: tl.constexpr,
+    PER_RAY: tl.constexpr,
     SLOPE: tl.constexpr,
     INNER: tl.constexpr,
     COLUMNS: tl.constexpr,
@@ -192,16 +202,24 @@ def _layer_kernel(
         right_at = inner[:, None] * matrix_inner_stride + column * matrix_column_stride
         left = tl.load(x + left_at, (row < rows) & (inner[None, :] < INNER), other=0.0)
         right = tl.load(matrix + right_at, (inner[:, None] < INNER) & (column < COLUMNS), other=0.0)
-        total = tl.dot(left.to(right.dtype), right, total)
+        total = tl.dot(_narrowed(left, right.dtype), right, total)
     inside = (row < rows) & (column < COLUMNS)
     if gate is not None:
         total = tl.where(tl.load(gate + row * COLUMNS + column, inside) > 0, total, total * SLOPE)
-        _add_sums(addend, total, first_row, columns, rows, SHARING, COLUMNS, TILE_ROWS, TILE_COLUMNS)
+        _add_sums(grad_addend, total, first_row, columns, rows, PER_RAY, COLUMNS, TILE_ROWS, TILE_COLUMNS)
     elif addend is not None:
-        total = _plus(addend, total, first_row, columns, rows, SHARING, COLUMNS, TILE_ROWS, TILE_COLUMNS)
+        total = _plus(addend, total, first_row, columns, rows, PER_RAY, COLUMNS, TILE_ROWS, TILE_COLUMNS)
         if SLOPE is not None:
             total = tl.where(total > 0, total, total * SLOPE)
-    tl.store(out + row * out_row_stride + column * out_column_stride, total, inside)
+    tl.store(out + row * out_row_stride + column * out_column_stride, _narrowed(total, out.dtype.element_ty), inside)
+
+
+@triton.jit
+def _narrowed(values: tl.tensor, TYPE: tl.constexpr) -> tl.tensor:
+    """Values in another type. Those beyond the range of float16 saturate, since couplings can send points far away."""
+    if tl.float16 == TYPE and values.dtype != TYPE:
+        values = tl.clamp(values.to(tl.float32), -LARGEST_ACTIVATION, LARGEST_ACTIVATION, tl.PropagateNan.ALL)
+    return values.to(TYPE)
 
 
 @triton.jit
@@ -211,22 +229,22 @@ def _plus(
     first_row: tl.tensor,
     columns: tl.tensor,
     rows: tl.tensor,
-    SHARING: tl.constexpr,
+    PER_RAY: tl.constexpr,
     COLUMNS: tl.constexpr,
     TILE_ROWS: tl.constexpr,
     TILE_COLUMNS: tl.constexpr,
 ) -> tl.tensor:
-    """A tile plus its rows of the addend. ``SHARING`` successive rows have the same one; 0 stands for all."""
-    if SHARING == 0:
+    """A tile plus its rows of the addend. ``PER_RAY`` rows share one, or all rows if that is 0."""
+    if PER_RAY == 0:
         tile += tl.load(addend + columns, columns < COLUMNS)[None, :]
-    elif TILE_ROWS % SHARING == 0:  # whole rays, whose rows need only one load
-        RAYS: tl.constexpr = TILE_ROWS // SHARING
-        ray = (first_row // SHARING + tl.arange(0, RAYS))[:, None]
-        shared = tl.load(addend + ray * COLUMNS + columns, (ray * SHARING < rows) & (columns < COLUMNS))
-        tile = (tile.reshape(RAYS, SHARING, TILE_COLUMNS) + shared[:, None, :]).reshape(TILE_ROWS, TILE_COLUMNS)
+    elif TILE_ROWS % PER_RAY == 0:  # whole rays, whose rows need only one load
+        RAYS: tl.constexpr = TILE_ROWS // PER_RAY
+        ray = (first_row // PER_RAY + tl.arange(0, RAYS))[:, None]
+        shared = tl.load(addend + ray * COLUMNS + columns, (ray * PER_RAY < rows) & (columns < COLUMNS))
+        tile = (tile.reshape(RAYS, PER_RAY, TILE_COLUMNS) + shared[:, None, :]).reshape(TILE_ROWS, TILE_COLUMNS)
     else:
         row = first_row + tl.arange(0, TILE_ROWS)[:, None]
-        tile += tl.load(addend + row // SHARING * COLUMNS + columns, (row < rows) & (columns < COLUMNS))
+        tile += tl.load(addend + row // PER_RAY * COLUMNS + columns, (row < rows) & (columns < COLUMNS))
     return tile
 
 
@@ -237,23 +255,23 @@ def _add_sums(
     first_row: tl.tensor,
     columns: tl.tensor,
     rows: tl.tensor,
-    SHARING: tl.constexpr,
+    PER_RAY: tl.constexpr,
     COLUMNS: tl.constexpr,
     TILE_ROWS: tl.constexpr,
     TILE_COLUMNS: tl.constexpr,
 ) -> None:
-    """The backward pass of :func:`_plus`: add each row of a tile of gradients to its row of ``grad_addend``."""
-    if SHARING == 0:
+    """The backward pass of :func:`_plus`: sum a tile of gradients into ``grad_addend``, which starts as zeros."""
+    if PER_RAY == 0:
         tl.atomic_add(grad_addend + columns, tl.sum(tile, 0), columns < COLUMNS, sem="relaxed")
-    elif TILE_ROWS % SHARING == 0:  # whole rays, which no other tile has
-        RAYS: tl.constexpr = TILE_ROWS // SHARING
-        ray = (first_row // SHARING + tl.arange(0, RAYS))[:, None]
-        sums = tl.sum(tile.reshape(RAYS, SHARING, TILE_COLUMNS), 1)
-        tl.store(grad_addend + ray * COLUMNS + columns, sums, (ray * SHARING < rows) & (columns < COLUMNS))
+    elif TILE_ROWS % PER_RAY == 0:  # whole rays, to which no other tile adds
+        RAYS: tl.constexpr = TILE_ROWS // PER_RAY
+        ray = (first_row // PER_RAY + tl.arange(0, RAYS))[:, None]
+        sums = tl.sum(tile.reshape(RAYS, PER_RAY, TILE_COLUMNS), 1)
+        tl.store(grad_addend + ray * COLUMNS + columns, sums, (ray * PER_RAY < rows) & (columns < COLUMNS))
     else:
         row = first_row + tl.arange(0, TILE_ROWS)[:, None]
         inside = (row < rows) & (columns < COLUMNS)
-        tl.atomic_add(grad_addend + row // SHARING * COLUMNS + columns, tile, inside, sem="relaxed")
+        tl.atomic_add(grad_addend + row // PER_RAY * COLUMNS + columns, tile, inside, sem="relaxed")
 
 
 def _add_weight_gradient(x: Tensor, grad: Tensor, into: Tensor) -> None:

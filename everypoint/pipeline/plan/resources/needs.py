@@ -116,7 +116,7 @@ class Needs:
         return costs.PUBLISHED_SPEED.get(step.preset.model.kind)
 
     def expected_with_gpu(self, step: Step, threads: int = 1) -> Timing:
-        """:meth:`timing` with the measured pace of a compiled fit. Requests ignore it, since a node may not compile."""
+        """:meth:`timing` with the measured pace of a compiled fit. Time limits ignore it: a node may not compile."""
         timing = self._with_gpu(step, max(1, threads))
         measured = costs.compiled_fit(step.video.size, step.preset) if _only_fits(step) else None
         return timing if measured is None else timing._replace(device=measured)

@@ -1,4 +1,4 @@
-"""Gives Triton's interpreter the bfloat16 of a GPU. Its own truncates, and multiplies the bits as whole numbers."""
+"""Gives Triton's interpreter the bfloat16 of a GPU. Without this, it truncates, and multiplies the raw bits."""
 
 import numpy as np
 import torch

@@ -69,6 +69,14 @@ def test_tiny_gradients_do_not_underflow(normal):
     assert (tiny * 2**40 - usual).norm() < 1e-6 * usual.norm()  # a GPU adds the same terms in any order
 
 
+def test_a_point_beyond_the_range_of_float16_stays_finite_and_nan_stays_nan(normal):
+    layers = [Layer(normal(64, 18), normal(64)), Layer(normal(2, 64), normal(2))]
+    x = normal(3, 18)
+    x[1], x[2, 0] = 1e6, torch.nan
+    with Cuda("float32", half_precision=True).step():
+        assert perceptron(x, layers, 0.01).isfinite().all(1).tolist() == [True, True, False]
+
+
 @pytest.mark.parametrize(("rows", "filters", "has_gain"), [(300, 512, True), (515, 72, False)])
 def test_gabor_filter(rows, filters, has_gain, normal):
     def filtered(x, weight, bias, mu, gamma, gain=None):
