@@ -66,7 +66,9 @@ class Fitting(Loop):
         step = self._good["step"]
         if self._retries >= MAX_RETRIES:
             what = f"the training diverges after step {step}, even with 1/{2**self._retries} of the learning rates"
-            raise TrainingError(what, cause, f"lower {self.rate_option}")
+            has_narrow_range = self.trainer.backend.arithmetic == "float16"
+            wider = ", or set optimize.precision to float32" if has_narrow_range else ""
+            raise TrainingError(what, cause, f"lower {self.rate_option}{wider}")
         logger.info("%s: returning to step %d with half of the learning rates", cause, step)
         self.checkpoints.save(step, self._good | {RETRIES: self._retries + 1})
 
