@@ -67,7 +67,7 @@ def whole(device: str, steps: int, *, tiny: bool) -> Iterator[tuple[str, str]]:
     run = _run("whole-chain", config, device, tiny=tiny)
     yield "`snakemake` from the frames of judo to the report", f"{run.seconds / 60:.1f} min"
     yield _first_jobs(run.results)
-    yield f"`optimize`, with compiling and {steps:,} steps", f"{_job_seconds(run.results, 'optimize') / 60:.1f} min"
+    yield f"`optimize` with {steps:,} steps", f"{_job_seconds(run.results, 'optimize') / 60:.1f} min"
     for method, title in (("omnimotion", "`omnimotion`"), ("raft-chained", "chained RAFT from the same flows")):
         scores = _scores(run.results, method)
         figures = (scores[name] for name in ("average_jaccard", "average_pts_within_thresh", "occlusion_accuracy"))
