@@ -164,6 +164,9 @@ def main() -> None:
     now = Side(mirrored=given.mirrored or given.noise, overrides=read_overrides(given.overrides, presets))
     with tempfile.TemporaryDirectory() as folder:
         earlier = ROOT if now.mirrored else earlier_checkout(given.commit, Path(folder))
+        if earlier != ROOT and not now.overrides and digests.package_digest(earlier) == digests.package_digest():
+            print("The package is unchanged, and so are its tracks.")
+            return
         if left_out := training_sources(earlier):
             print("The earlier weights have learned from DAVIS, so its clips are left out.", flush=True)
         runs = measure_both(Side(earlier, left_out=left_out), now._replace(left_out=left_out))

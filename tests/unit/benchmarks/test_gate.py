@@ -1,5 +1,7 @@
 """The verdict of ``make accuracy``."""
 
+import contextlib
+
 import numpy as np
 import pytest
 
@@ -45,3 +47,20 @@ def test_clips_that_have_trained_the_earlier_weights_are_left_out(tmp_path, monk
 
     assert sources(tmp_path) == {"robots", "long", "scene"}
     assert sources(gate.ROOT) == {"whole", "short", "robots", "long", "scene"}
+
+
+@pytest.mark.parametrize(
+    ("digest", "flags", "measures"),
+    [("same", [], False), ("other", [], True), ("same", ["--overrides", "{quick: {focus: false}}"], True)],
+)
+def test_nothing_is_tracked_if_both_sides_are_the_same(digest, flags, measures, monkeypatch):
+    def measure_both(*_):
+        raise StopIteration
+
+    monkeypatch.setattr("sys.argv", ["gate.py", *flags])
+    monkeypatch.setattr(gate, "earlier_checkout", lambda _, folder: folder)
+    monkeypatch.setattr(gate, "training_sources", lambda _: ())
+    monkeypatch.setattr(gate.digests, "package_digest", lambda of=gate.ROOT: "same" if of == gate.ROOT else digest)
+    monkeypatch.setattr(gate, "measure_both", measure_both)
+    with pytest.raises(StopIteration) if measures else contextlib.nullcontext():
+        gate.main()
