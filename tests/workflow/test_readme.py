@@ -15,7 +15,7 @@ from everypoint.config.variants import preset_of
 from everypoint.data.assets.fetch import fetch
 from everypoint.errors import AssetError
 from tests.plugins import page_blocks
-from tests.workflow.conftest import ROOT, add_mp4, frames_of
+from tests.workflow.conftest import ROOT, add_mp4, copy_compiled_loops, frames_of
 
 pytestmark = pytest.mark.slow
 DEMO, RUN, CLUSTER = page_blocks("sh", "../README.md")  # tests/slurm runs the commands of a cluster
@@ -46,7 +46,9 @@ def run(command, folder, clone):
 
 
 def test_two_commands_lead_to_the_demos_report(clone):
-    installed = 'make() { command make "$@" BIN="$PROGRAMS" --assume-old=.venv/stamp; }\n'
+    (loops := clone.with_name("loops")).mkdir()
+    copy_compiled_loops(loops)
+    installed = 'make() { cp -R ../loops/. .; command make "$@" BIN="$PROGRAMS" --assume-old=.venv/stamp; }\n'
     printed = run(["bash", "-ec", installed + DEMO.replace("URL", '"$URL"')], clone.parent, clone)
     assert re.search(r"^ +report +\S*demo.results.report.html$", printed, re.MULTILINE), printed
     page = (clone / "demo/results/report.html").read_text("utf-8")

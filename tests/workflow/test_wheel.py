@@ -15,7 +15,7 @@ import pytest
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.stored_tracks import load_tracks
 from tests.plugins import page_blocks
-from tests.workflow.conftest import ROOT, add_mp4, frames_of, truth_of
+from tests.workflow.conftest import ROOT, add_mp4, copy_compiled_loops, frames_of, truth_of
 from tests.workflow.test_chain_page import SHORT, configure, fetch_weights, rows_of
 from tests.workflow.test_commands import contents, paste
 
@@ -54,6 +54,7 @@ def everypoint(wheel, tmp_path_factory):
     python = folder / "bin" / "python"
     subprocess.run([*uv, "pip", "install", "--offline", "--no-deps", "--python", python, wheel], check=True)
     site = next(folder.glob("lib/python*/site-packages"))
+    copy_compiled_loops(site)
     (site / "others.pth").write_text(
         sysconfig.get_path("purelib")
     )  # a path file there is not read: no editable install
