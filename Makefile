@@ -20,7 +20,8 @@ PRINT_LOCK = awk -v older="$(OLDER_TORCH)" '$(MARK_TORCH) !(torch && older && FI
 PIP := $(BIN)/python -m pip install -q --disable-pip-version-check
 UV := $(BIN)/uv pip install -q --python $(BIN)/python
 # The files with the longest tests come first, so that all processes end at about the same time.
-PARALLEL = tests/workflow tests/unit tests/gpu -n $(THREADS) --dist loadfile --no-loadscope-reorder
+FOLDERS = tests/workflow tests/unit tests/gpu
+PARALLEL = $(FOLDERS) -n $(THREADS) --dist loadfile --no-loadscope-reorder
 # A test that hangs for ten minutes prints the stacks of its threads and ends the run.
 WATCHDOG := -o faulthandler_timeout=600 -o faulthandler_exit_on_timeout=true --max-worker-restart 0
 # Types are checked in all files but those that are older than this check. Their list gets no new entries.
@@ -57,7 +58,7 @@ image: ## Build everypoint.sif, the Apptainer image for --sdm apptainer; IMAGE=p
 test: $(STAMP) ## Run the quick tests, which cover every stage and preset.
 	@$(BIN)/python -m pytest $(PARALLEL) $(WATCHDOG) -m "not slow"
 
-test-all: $(STAMP) ## Run the quick and the slow tests; ONLY=slow omits those that `make test` runs.
+test-all: $(STAMP) ## Run the quick and the slow tests; ONLY=slow omits those of `make test`, and FOLDERS="..." chooses.
 	@$(BIN)/python -m pytest $(PARALLEL) $(WATCHDOG) -m "$(ONLY)"
 
 test-slurm: $(STAMP) ## Run the tests on a real SLURM: one of their own, on this machine (needs root; about twenty minutes).

@@ -15,10 +15,12 @@ from tests.suites import ALL, NEEDS, changed_paths, suites_for
 pytestmark = pytest.mark.skipif(not all(map(shutil.which, ("git", "bash", "timeout"))), reason="needs CI's programs")
 MAKE = """#!/bin/sh
 echo "$* |$PYTEST_ADDOPTS browser=$EVERYPOINT_REQUIRE_BROWSER" >> calls
-[ "$1" != "$FAILING" ] || exit 2
+[ "$*" != "$FAILING" ] || exit 2
 """
 PYTHON = '#!/bin/sh\n[ "$2" != tests.suites ] || echo "$SUITES"\n[ "$2" != "$FAILING" ]\n'
 ALWAYS = ["venv", "check", "test", "test-all ONLY=slow"]
+COMPUTING = ["tests/unit/correspondences", "tests/unit/supervision", "tests/unit/trackers"]
+OTHER_SLOW = f"test-all ONLY=slow FOLDERS={' '.join(COMPUTING)}"
 
 
 @pytest.mark.parametrize(
@@ -78,18 +80,22 @@ def test_all_suites_run_and_print_their_times(tmp_path):
     assert os.access(ROOT / ".ci/run", os.X_OK)
     done, goals, options = ci(tmp_path, ALL)
     assert (done.returncode, list(goals[:4])) == (0, ALWAYS)
-    assert sorted(goals[4:]) == ["accuracy", "test-slurm", "test-windows"]
-    assert all("--durations" in given and "--ignore" not in given for given in options)
+    assert sorted(goals[4:]) == ["accuracy", OTHER_SLOW, "test-slurm", "test-windows"]
+    assert all("--durations" in given for given in options)
+    ignored = {goal: re.findall(r"--ignore\S*=(\S+)", given) for goal, given in zip(goals, options, strict=True)}
+    assert {goal: folders for goal, folders in ignored.items() if folders} == {"test-all ONLY=slow": COMPUTING}
+    assert all((ROOT / folder).is_dir() for folder in COMPUTING)
     assert all(re.search(rf"^ci: +\d+ s .*make {goal}$", done.stdout, re.MULTILINE) for goal in goals)
 
 
 def test_the_quick_tests_always_run_whole(tmp_path):
     done, goals, options = ci(tmp_path, [])
-    assert (done.returncode, list(goals)) == (0, ALWAYS)
+    assert (done.returncode, list(goals)) == (0, [*ALWAYS, OTHER_SLOW])
     assert "--ignore" not in options[2]
     files = [path.as_posix() for path in (ROOT / "tests").rglob("test_*.py")]
     omitted = re.findall(r"--ignore-glob=(\S+)", options[3])
     assert len(omitted) == 4
+    assert re.findall(r"--ignore-glob=(\S+)", options[4]) == omitted
     assert all(matching(files, pattern) for pattern in omitted)
 
 
@@ -99,12 +105,17 @@ def test_a_failing_step_fails_the_run(tmp_path, goal, tries):
     assert (done.returncode, goals.count(goal)) == (2, tries)
 
 
+def test_a_failure_of_the_slow_tests_that_run_last_fails_the_run(tmp_path):
+    done, goals, _ = ci(tmp_path, ALL, failing=OTHER_SLOW)
+    assert (done.returncode, OTHER_SLOW in goals) == (2, True)
+
+
 @pytest.mark.parametrize(
     ("module", "goal"), [("tests.windows.wine", "test-windows"), ("tests.slurm.cluster", "test-slurm")]
 )
 def test_a_machine_without_wine_or_slurm_passes(tmp_path, module, goal):
     done, goals, _ = ci(tmp_path, ALL, failing=module)
-    assert (done.returncode, len(goals), goal in goals) == (0, 6, False)
+    assert (done.returncode, len(goals), goal in goals) == (0, 7, False)
 
 
 @pytest.mark.parametrize(("failing", "required"), [("", "1"), ("tests.browser", "")])
