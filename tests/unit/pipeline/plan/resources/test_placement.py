@@ -8,8 +8,8 @@ from snakemake.iocontainers import Wildcards
 
 from everypoint.base.artifacts import atomic
 from everypoint.config.trained.packages import COTRACKER, TINY_CUDA_NN
-from everypoint.pipeline.plan.files import workflow_folder
 from everypoint.pipeline.jobs.costs import COMPILED_STEP
+from everypoint.pipeline.plan.files import workflow_folder
 from everypoint.pipeline.plan.make import make_plan
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.resources.placement import AFTER, BEFORE, Placement
