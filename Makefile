@@ -22,8 +22,9 @@ UV := $(BIN)/uv pip install -q --python $(BIN)/python
 # The files with the longest tests come first, so that all processes end at about the same time.
 FOLDERS = tests/workflow tests/unit tests/gpu
 PARALLEL = $(FOLDERS) -n $(THREADS) --dist loadfile --no-loadscope-reorder
-# A test that hangs for ten minutes prints the stacks of its threads and ends the run.
-WATCHDOG := -o faulthandler_timeout=600 -o faulthandler_exit_on_timeout=true --max-worker-restart 0
+# A test that hangs for so many seconds prints the stacks of its threads and ends the run.
+PATIENCE ?= 600
+WATCHDOG := -o faulthandler_timeout=$(PATIENCE) -o faulthandler_exit_on_timeout=true --max-worker-restart 0
 # Types are checked in all files but those that are older than this check. Their list gets no new entries.
 TYPED = $(filter-out $(shell cat .ci/untyped.txt),$(shell find everypoint -name '*.py'))
 ITSELF := --no-deps --no-build-isolation --editable .

@@ -19,7 +19,7 @@ echo "$* |$PYTEST_ADDOPTS browser=$EVERYPOINT_REQUIRE_BROWSER" >> calls
 """
 PYTHON = '#!/bin/sh\n[ "$2" != tests.suites ] || echo "$SUITES"\n[ "$2" != "$FAILING" ]\n'
 ALWAYS = ["venv", "check", "test", "test-all ONLY=slow"]
-COMPUTING = ["tests/unit/correspondences", "tests/unit/supervision", "tests/unit/trackers"]
+COMPUTING = [f"tests/unit/{name}" for name in ("correspondences", "motion", "supervision", "trackers")]
 OTHER_SLOW = f"test-all ONLY=slow FOLDERS={' '.join(COMPUTING)}"
 
 
