@@ -55,7 +55,7 @@ def test_a_dry_run_for_a_cluster_ends_with_its_gpu_hours(workflow):
     run = workflow.finished("-n", "--workflow-profile", str(ROOT / "profiles" / "slurm"), *methods)
     end = run.output.partition("This was a dry-run")[2]
     assert re.search(r"^all 3 videos .* GPU hours$", end, re.MULTILINE)
-    assert "has not been measured" in end
+    assert "other GPU hours are a guess" in end
     assert "needs a GPU" not in end
 
 
