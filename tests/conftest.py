@@ -121,3 +121,13 @@ def textures_cached():
 
     with mock.patch.object(presets, "make_texture", functools.lru_cache(24)(presets.make_texture)):
         yield
+
+
+@pytest.fixture(scope="session", autouse=True)
+def autograd_started():
+    """The first backward pass starts a thread for each GPU, after which a fork cannot train.
+
+    Fake tensors, which torch.compile uses too, make torch count one GPU. So that pass has to come before them.
+    """
+    if torch := sys.modules.get("torch"):
+        torch.ones((), requires_grad=True).backward()
