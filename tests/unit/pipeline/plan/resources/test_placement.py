@@ -94,7 +94,7 @@ def test_omnimotion_requests_the_time_that_its_authors_report():
 )
 def test_omnimotion_is_expected_to_take_the_measured_time_only_if_it_is_compiled(changes, hours):
     _, needs = on_cluster("omnimotion", overrides={"omnimotion": changes})
-    assert needs.seconds(needs.plan.step("short", "optimize")) / 3600 == pytest.approx(hours, rel=0.08)
+    assert needs.seconds(needs.plan.step("short", "optimize")) / 3600 == pytest.approx(hours, rel=0.05)
 
 
 def test_only_the_jobs_that_import_a_package_get_its_environment(monkeypatch):
