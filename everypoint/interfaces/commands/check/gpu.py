@@ -10,7 +10,6 @@ import numpy as np
 import torch
 
 from everypoint.base.artifacts.weights import first_sentence
-from everypoint.config.optimize import LONG_FIT_STEPS
 from everypoint.errors import EverypointError, MissingPackageError, ResourceError
 from everypoint.interfaces.commands.check.findings import Finding
 from everypoint.interfaces.commands.check.networks import NETWORKS
@@ -127,7 +126,8 @@ def _training(name: str, scene: TinyScene, device: torch.device, graphs: bool) -
         text = f"a CUDA graph does not repeat the plain steps: {differences}; set optimize.capture to never"
         return Finding("failed", "", text)
     times = f"{1e3 * replayed.step_seconds:.0f} ms per step ({1e3 * plain.step_seconds:.0f} without)"
-    whole = f"{replayed.steps:,} steps take {replayed.steps * replayed.step_seconds / 60:.1f} min"
-    if replayed.steps >= LONG_FIT_STEPS:
+    steps = replayed.options.steps
+    whole = f"{steps:,} steps take {steps * replayed.step_seconds / 60:.1f} min"
+    if replayed.options.compiles_on_cuda:
         whole += ", and less once they are compiled"
     return Finding("ok", "", f"graph within {losses:.0e} of plain steps; {times}, {_peak()}; {whole}")

@@ -9,6 +9,7 @@ import numpy as np
 import torch
 from torch import Tensor
 
+from everypoint.config.optimize import OptimizeOptions
 from everypoint.config.presets import load_preset
 from everypoint.config.trackers import ModelPreset
 from everypoint.interfaces.commands.check.scene import TinyScene
@@ -37,7 +38,7 @@ class Training(NamedTuple):
     losses: np.ndarray  # all terms of all steps
     update: np.ndarray  # the change of all parameters
     step_seconds: float
-    steps: int  # of the whole schedule
+    options: OptimizeOptions
 
 
 def step_on_both(name: str, scene: TinyScene, device: torch.device) -> tuple[dict[str, Any], dict[str, Any]]:
@@ -76,7 +77,7 @@ def train(name: str, scene: TinyScene, device: torch.device, capture: str) -> Tr
         losses.append(_flat(list(trainer.step(step).values())))  # waits for the device
         seconds.append(time.perf_counter() - started)
     update = _flat(list(trainer.model.parameters())) - before
-    return Training(np.concatenate(losses), update, statistics.median(seconds[-TIMED_STEPS:]), trainer.options.steps)
+    return Training(np.concatenate(losses), update, statistics.median(seconds[-TIMED_STEPS:]), trainer.options)
 
 
 def _trainer(name: str, scene: TinyScene, device: torch.device, capture: str, changes: dict[str, Any]) -> Trainer:
