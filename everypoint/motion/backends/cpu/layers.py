@@ -12,7 +12,7 @@ import torch.nn.functional as F
 from torch import Tensor
 from torch.autograd.function import once_differentiable
 
-from everypoint.base.numerics.reproducible import fast, product
+from everypoint.base.numerics.reproducible import fast, one_thread, product
 from everypoint.motion.layers import linear
 from everypoint.motion.layers.linear import Layer
 from everypoint.motion.layers.operations import plain
@@ -49,9 +49,10 @@ def weight_gradient(grad: Tensor, x: Tensor) -> Tensor:
     """grad^T x [outputs, inputs] of rows [M, outputs] and [M, inputs]; oneDNN is faster with the shorter side first."""
     if not fast(grad):
         return grad.t() @ x
-    if grad.shape[1] <= x.shape[1]:
-        return product(grad.t(), x.t())
-    return product(x.t(), grad.t()).t()
+    with one_thread(grad):  # on some processors, oneDNN would split the long sum over the rows among the threads
+        if grad.shape[1] <= x.shape[1]:
+            return product(grad.t(), x.t())
+        return product(x.t(), grad.t()).t()
 
 
 class _Dense(torch.autograd.Function):
