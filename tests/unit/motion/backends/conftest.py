@@ -1,6 +1,7 @@
 """The devices on which the compiled step is tested: a CPU in the slow tests, and CUDA if there is a GPU."""
 
 import shutil
+from importlib import import_module
 
 import pytest
 import torch
@@ -14,4 +15,5 @@ def device(request, monkeypatch):
     """The CPU computes as CUDA does, without its own loops and without oneDNN."""
     monkeypatch.setattr("everypoint.motion.backends.cpu.backend.LOOPS", {})
     monkeypatch.setattr(torch.backends.mkldnn, "enabled", False)
-    return request.param
+    with import_module("torch._inductor.config").patch({"cpp.vec_isa_ok": False}):  # scalar C++ compiles faster
+        yield request.param

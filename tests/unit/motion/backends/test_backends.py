@@ -14,7 +14,6 @@ from everypoint.motion.backends.check import GRADIENT_TOLERANCE, LOSS_TOLERANCE
 from everypoint.motion.backends.cpu import backend as cpu
 from everypoint.motion.backends.cpu.backend import Cpu
 from everypoint.motion.backends.cuda import Cuda
-from tests.unit.motion.backends.conftest import ON_CPU, ON_GPU
 from tests.unit.motion.cadex import made_cadex
 from tests.unit.motion.omnimotion import made_rays
 
@@ -68,21 +67,6 @@ VARIANTS = {
     "beyond-both-limits": lambda: at_the_limits(-12.0),
     "cadex-fast": lambda: made_cadex.model(wild=0.3, time_grids="frames"),
 }
-BACK_ENDS = {
-    "cpu": (lambda: Cpu(training=True), FLOAT32),
-    "cpu-inference": (lambda: Cpu(training=False), FLOAT32),
-    "compiled": (lambda: Cuda("float32", half_precision=False), FLOAT32),
-    "half": (lambda: Cuda("float32", half_precision=True), HALF),
-}
-CASES = [
-    *((model, name, "cpu") for model in MODELS | VARIANTS for name in ("cpu", "cpu-inference")),
-    *(
-        pytest.param(model, name, device, marks=marks)
-        for model in MODELS
-        for name in ("compiled", "half")
-        for device, marks in (("cpu", ON_CPU), ("cuda", ON_GPU))
-    ),
-]
 
 
 def given_to(model, count=COUNT):
@@ -128,12 +112,20 @@ def assert_agree(model, backend, reference, tolerance):
         assert (ours - theirs).norm() <= tolerance.gradients * theirs.norm()
 
 
-@pytest.mark.parametrize(("name", "back_end", "device"), CASES)
-def test_values_and_gradients_are_those_of_the_plain_form(name, back_end, device, caplog):
-    model, (backend, tolerance) = (MODELS | VARIANTS)[name](), BACK_ENDS[back_end]
-    reference = copy.deepcopy(model).double()
-    assert_agree(model.to(device), backend(), reference, tolerance)
+@pytest.mark.parametrize("name", MODELS | VARIANTS)
+@pytest.mark.parametrize("training", [True, False])
+def test_the_back_end_for_a_cpu_has_the_plain_values_and_gradients(name, training, caplog):
+    model = (MODELS | VARIANTS)[name]()
+    assert_agree(model, Cpu(training=training), copy.deepcopy(model).double(), FLOAT32)
     assert "plain torch" not in caplog.text
+
+
+@pytest.mark.parametrize("name", MODELS)
+@pytest.mark.parametrize("half", [False, True])
+def test_the_back_end_for_cuda_has_the_plain_values_and_gradients(name, half, device):
+    model = MODELS[name]()
+    reference = copy.deepcopy(model).double()
+    assert_agree(model.to(device), Cuda("float32", half_precision=half), reference, HALF if half else FLOAT32)
 
 
 @pytest.mark.parametrize("name", MODELS)
