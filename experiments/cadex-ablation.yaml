@@ -10,6 +10,6 @@ variants:
   full: # as in cadex.yaml, with which it shares its fits
     preset: cadex
     features: {kind: vit, model: dino-vits16, resize: omnimotion}
-    optimize: {steps: 22000}
+    optimize: {steps: 22000, roll_back: false}
   no-depth: {preset: full, depth: null}
   no-long-range: {preset: full, sparse: {mutual: null}}

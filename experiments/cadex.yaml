@@ -10,7 +10,7 @@ variants:
   full: # the authors' default configuration, whose filter compares DINO's features
     preset: cadex
     features: {kind: vit, model: dino-vits16, resize: omnimotion}
-    optimize: {steps: 22000}
+    optimize: {steps: 22000, roll_back: false}
 table:
   published:
     - source: Song et al., ECCV 2024

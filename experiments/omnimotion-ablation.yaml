@@ -8,8 +8,9 @@ overlay: {enabled: false}
 variants:
   full: # the steps of the paper, and the settings of its released DAVIS checkpoints
     preset: omnimotion
+    matches: {filter_neighbours: false, count_maps: until-mining}
     model: {near: -0.5, far: 0.5, nvp: {affine: none}, sampler: {mining: error-maps}, losses: {ramp_steps: 100000}}
-    optimize: {steps: 200000}
+    optimize: {steps: 200000, roll_back: false}
   no-flow-loss: {preset: full, model: {losses: {flow: 0, flow_difference: 0}}}
   no-photometric: {preset: full, model: {losses: {colour: 0}}}
   uniform-sampling: {preset: full, model: {sampler: {hard_share: 0}}}

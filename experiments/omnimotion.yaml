@@ -9,9 +9,10 @@ overlay: {enabled: false}
 variants:
   full: # the steps of the paper, and the settings of its released DAVIS checkpoints
     preset: omnimotion
+    matches: {filter_neighbours: false, count_maps: until-mining}
     model: {near: -0.5, far: 0.5, nvp: {affine: none}, sampler: {mining: error-maps}, losses: {ramp_steps: 100000}}
-    optimize: {steps: 200000}
-  raft-chained: {preset: chain, flow: {kind: raft, iterations: 20}}
+    optimize: {steps: 200000, roll_back: false}
+  raft-chained: {preset: chain, flow: {kind: raft, iterations: 20}, cycle_threshold: 48}
 table:
   published:
     - source: Wang et al., ICCV 2023, table 1

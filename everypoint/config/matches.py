@@ -27,6 +27,11 @@ class MatchOptions(Options):
     rescue_factor: PositiveFloat = Field(
         1.5, description="Occluded pixels have a forward-backward error above this times cycle_threshold."
     )
+    filter_neighbours: bool = Field(
+        True,
+        description="False (OmniMotion's code): between neighbouring frames, keep the pixels that fail the cycle check "
+        "too, as occluded ones.",
+    )
     chain: bool = Field(
         False, description="Add up adjacent flows for distant pairs whose direct flow is not trusted, as OmniMotion."
     )
@@ -35,6 +40,11 @@ class MatchOptions(Options):
         0.3, description="With chain, the largest colour difference to the source per step (length in RGB of 0..1)."
     )
     depth_mask: bool = Field(True, description="Use only pixels whose depth is reliable, where there is a depth prior.")
+    count_maps: Literal["always", "until-mining"] = Field(
+        "always",
+        description="When training prefers the pixels that have matches in few frames. until-mining (OmniMotion's "
+        "code): only until hard mining starts.",
+    )
     per_pair: PositiveInt = Field(8192, description="At most this many matches per pair of frames.")
     budget_mb: PositiveFloat = Field(
         512.0, description="At most this many megabytes of matches. per_pair shrinks to fit."

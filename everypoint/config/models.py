@@ -204,7 +204,7 @@ class FieldLosses(_RayLosses):
     distortion: Weight = Field(10.0, description="Spread of the weights along a ray.")
     mask_near: Annotated[float, Field(ge=0, le=1)] = Field(
         0.0,
-        description="Share of the steps, at the start, with the nearest fifth of each ray empty (published: 0.04).",
+        description="Share of `ramp_steps`, at the start, with the nearest fifth of each ray empty (published: 0.04).",
     )
 
 

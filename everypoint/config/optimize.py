@@ -60,6 +60,11 @@ class OptimizeOptions(Options):
     early_stop: PositiveInt | None = Field(
         None, description="Stop after this many rows of the log without a lower held-out error; null: never."
     )
+    roll_back: bool = Field(
+        True,
+        description="If the held-out error or the loss rises steeply, return to the last good state with half of the "
+        "learning rates. False (published): do so only after values that are not finite.",
+    )
     log_every: PositiveInt = Field(50, description="Steps between rows of train.jsonl.")
     score_every: Runtime[PositiveInt | None] = Field(
         None,

@@ -49,6 +49,7 @@ def classify(
     * cycle: e1 < ``cycle_threshold``, and from ``appearance_gap`` on also cosine > ``appearance_threshold``;
     * occluded: e2 < ``cycle_threshold`` and e1 > ``rescue_factor`` x ``cycle_threshold``, up to ``rescue_gap``. If x is
       hidden in frame j, the flow back belongs to the surface that hides it, and so does z, which moves to y again.
+      Without ``filter_neighbours``, every other point of neighbouring frames is in this class too.
 
     Args:
         points: float32 [N, 2], index coordinates in frame i.
@@ -79,6 +80,8 @@ def classify(
         large = error > options.rescue_factor * options.cycle_threshold
         occluded = inside & large & (second < options.cycle_threshold) & ~cycle
         error = torch.where(occluded, second, error)
+    if pair.gap == 1 and not options.filter_neighbours:
+        occluded = inside & ~cycle
     return PointClasses(target, cycle, occluded, vetoed, error, cosine)
 
 

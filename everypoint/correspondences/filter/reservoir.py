@@ -43,6 +43,11 @@ def count_weights(counts: np.ndarray) -> np.ndarray:
     return 1 / np.sqrt(counts.astype(np.float64) + 1)
 
 
+def table_weights(counts: np.ndarray, options: MatchOptions) -> np.ndarray:
+    """The weights [n] with which pixels enter the table. They are equal if the sampler applies the count maps."""
+    return count_weights(counts) if options.count_maps == "always" else np.ones(len(counts))
+
+
 def integer_weights(weights: np.ndarray, device: torch.device | str = "cpu") -> Tensor:
     """Weights [n] as the integers that :func:`draw` takes, because their sums are equal on all devices."""
     return upload((weights * WEIGHT_STEPS).astype(np.int64), device)

@@ -18,11 +18,11 @@ from everypoint.correspondences.filter.appearance import similarity
 from everypoint.correspondences.filter.chain import chained_pairs
 from everypoint.correspondences.filter.filter import score
 from everypoint.correspondences.filter.reservoir import (
-    count_weights,
     draw,
     integer_weights,
     rows_per_pair,
     shuffled,
+    table_weights,
     total_and_least,
 )
 from everypoint.correspondences.filter.rows import PairRows, grouped
@@ -105,7 +105,7 @@ def _source_rows(
     uses = torch.zeros_like(order, dtype=torch.int32)  # per pixel, the targets in which it has a match
     for mask in masks.values():
         uses += mask.valid
-    by_uses = count_weights(np.arange(len(targets) + 1))  # as OmniMotion: pixels that few pairs have come first
+    by_uses = table_weights(np.arange(len(targets) + 1), video.options)
     weights = integer_weights(by_uses.astype(np.float32), order.device)[uses]
     per_pair = [torch.cat([total_and_least(weights * masks[j].valid), masks[j].counts]) for j in targets]
     counts, tables = [], []

@@ -6,8 +6,9 @@ Each step draws B pairs (id1, id2) and P matches per pair:
   their accumulated error.
 * id2 is a frame in a growing window around id1. Its weight is the number of valid pixels of the pair, except that the
   two adjacent frames have a fixed weight.
-* Matches are rows of the table, drawn evenly and with replacement. Later, a share of them is drawn in proportion to
-  their accumulated error, or to the error map of their frame (:mod:`everypoint.motion.omnimotion.error_maps`).
+* Matches are rows of the table, drawn with replacement: evenly, or at first by the count maps if the table does not
+  already follow them. Later, a share of them is drawn in proportion to their accumulated error, or to the error map of
+  their frame (:mod:`everypoint.motion.omnimotion.error_maps`).
 * Half of the pairs are swapped. If id2 hides a point, it has no match in the other direction, and its omega is 0.
 
 Pairs without a trainable row are never drawn. A frame without a pair in the window waits until the window is large
@@ -21,15 +22,25 @@ from collections.abc import Callable
 
 import numpy as np
 import torch
-import torch.nn.functional as F
 from torch import Tensor
 
 from everypoint.base.artifacts.matches import Matches
 from everypoint.config.models import RayDraws
 from everypoint.errors import ArtifactError, InputError
+from everypoint.motion.omnimotion.count_maps import CountMaps
 from everypoint.motion.omnimotion.error_maps import EVERY_STEPS, ErrorMaps
 from everypoint.motion.training import schedules
-from everypoint.motion.training.batches import Batch, Sampler, SamplingRun, between, by_weight, mix, random_numbers
+from everypoint.motion.training.batches import (
+    Batch,
+    Sampler,
+    SamplingRun,
+    between,
+    by_weight,
+    mix,
+    random_numbers,
+    rows_by_weight,
+    running_sums,
+)
 
 _TURNS = 2**62  # not a step: random stream of the orders of frames
 _SECOND_TOP = 2.0**40  # integer weight that stands for a share of 1
@@ -65,6 +76,7 @@ class RaySampler(Sampler):
             self._adjacent = self._tensor(_adjacent_rows(matches, self._trainable))
             self._size = matches.size
         self._hard_points = self._tensor(_spread(options.points, options.hard_share))
+        self._count_maps = CountMaps(matches, self._trainable, self.device) if run.count_maps else None
         self._errors = None
         if options.hard_share:
             first_frame, trainable = self.pairs[:, 0].contiguous(), self._tensor(self._trainable)
@@ -114,7 +126,10 @@ class RaySampler(Sampler):
         first = self._errors.frames(self._nearest <= gap, u_first) if mines else self._in_turn(step, gap)
         pair = self._pair_of[first, self._second(first, gap, u_second)]
         u_point = u_point.reshape(pairs, points)
-        rows = self.all_rows[between(self._first[pair, None], self._first[pair + 1, None], u_point)]
+        if self._count_maps is None or self.mines(step):
+            rows = self.all_rows[between(self._first[pair, None], self._first[pair + 1, None], u_point)]
+        else:
+            rows = self._count_maps.rows(pair, u_point)
         if mines:
             rows = torch.where(self._hard_points, self._errors.rows(pair, u_point), rows)
         return self._batch(rows.flatten(), (u_swap < 0.5).repeat_interleave(points, output_size=pairs * points), gap)
@@ -221,7 +236,7 @@ class MatchErrors:
         self._offsets, self._first_frame, self._trainable = offsets, first_frame, trainable
         self.error = torch.full(trainable.shape, _UNSEEN, device=trainable.device)  # float32 [M], px
         self.frame_weight = torch.ones(frames, dtype=torch.int64, device=trainable.device)
-        self._sums = _running_sums(trainable.long())  # of the weights
+        self._sums = running_sums(trainable.long())  # of the weights
 
     def fold(self, rows: Tensor, error: Tensor, counts: Tensor, memory: float = ERROR_MEMORY) -> None:
         """Update the running means of rows [R] with errors [R] (px), where ``counts`` bool [R].
@@ -254,19 +269,17 @@ class MatchErrors:
 
     def _set_weights(self, seen: Tensor, limit: Tensor, least: float) -> None:
         level = (torch.minimum(self.error, limit) * (_TOP / limit)).round().long() * seen
-        sums, numbers = (_running_sums(values)[self._offsets].diff() for values in (level, seen.long()))  # [P]
+        sums, numbers = (running_sums(values)[self._offsets].diff() for values in (level, seen.long()))  # [P]
         everywhere = sums.sum() / numbers.sum().clamp(min=1)
         usual = torch.where(numbers > 0, sums / numbers.clamp(min=1), everywhere).round().long()
         usual = usual.repeat_interleave(self._offsets.diff(), output_size=len(level))
         floor = round(least * _TOP)
-        self._sums = _running_sums((torch.where(seen, level, usual) + floor) * self._trainable)
+        self._sums = running_sums((torch.where(seen, level, usual) + floor) * self._trainable)
         self.frame_weight = self._frame_weights(sums, numbers, everywhere, least)
 
     def rows(self, pair: Tensor, uniform: Tensor) -> Tensor:
         """Rows [B, n] of pairs [B] in proportion to their weights, from float64 numbers [B, n] in [0, 1)."""
-        ends = self._sums[self._offsets]
-        marks = between(ends[pair, None], ends[pair + 1, None], uniform)
-        return torch.searchsorted(self._sums, marks, right=True) - 1
+        return rows_by_weight(self._sums, self._offsets, pair, uniform)
 
     def frames(self, eligible: Tensor, uniform: Tensor) -> Tensor:
         """Frames [n] among ``eligible`` bool [T] (at least one) by weight, from numbers [n] in [0, 1)."""
@@ -279,7 +292,7 @@ class MatchErrors:
     def load_state(self, state: dict[str, Tensor]) -> None:
         self.error.copy_(state["error"])
         self.frame_weight = state["frame_weight"].to(self.error.device)
-        self._sums = _running_sums(state["weight"].to(self.error.device).long())
+        self._sums = running_sums(state["weight"].to(self.error.device).long())
 
     def _limit(self, seen: Tensor) -> Tensor:
         """The quantile (linear between ranks) of a spread sample of the errors ``seen`` bool [M]; a scalar > 0.
@@ -301,8 +314,3 @@ class MatchErrors:
         mean = torch.where(number > 0, total / number.clamp(min=1), everywhere)
         share = mean / mean.max().clamp(min=1) + least
         return (share * _FRAME_TOP).round().long()
-
-
-def _running_sums(values: Tensor) -> Tensor:
-    """Sums [M + 1] of the first 0 ... M of integers [M]."""
-    return F.pad(values.cumsum(0), (1, 0))

@@ -30,9 +30,9 @@ def loss_weights(step: int, steps: int, options: FieldLosses | PixelLosses) -> d
     return weights | {name: ramp(step, scale, weights[name]) for name, ramp in schedules.items() if name in weights}
 
 
-def near_masked(step: int, steps: int, share: float) -> bool:
-    """Whether the nearest samples of each ray are empty, in the first ``share`` of a run (published: 0.04)."""
-    return step < step_of(share, steps)
+def near_masked(step: int, steps: int, options: FieldLosses) -> bool:
+    """Whether the nearest samples of each ray are empty, in the first share of the schedule (published: 0.04)."""
+    return step < step_of(options.mask_near, round(options.ramp_steps or steps))
 
 
 def code_frozen(step: int, steps: int, share: float | None) -> bool:

@@ -1,6 +1,7 @@
 """OmniMotion's training on matches, as published. The variant with depth maps shares its base class."""
 
 from collections.abc import Iterable
+from functools import partial
 from typing import Any, NamedTuple, override
 
 import torch
@@ -71,7 +72,7 @@ class RayTrainer(Trainer):
         A sweep measures a part of all matches, so that the errors of undrawn ones stay current.
         """
         if self.sampler.by_maps:
-            self.sampler.update_maps_after(step, self._errors)
+            self.sampler.update_maps_after(step, partial(self._errors, predict=self.tracked))
             return
         self.sampler.refresh_after(step)
         options = self.model.options.sampler
@@ -114,7 +115,7 @@ class FieldTrainer(RayTrainer):
     def plan(self, step: int) -> StepSettings:
         """The plan of all ray trainers, and whether the nearest samples are empty."""
         plan = super().plan(step)
-        near = omnimotion_schedules.near_masked(step, self.options.steps, self.model.options.losses.mask_near)
+        near = omnimotion_schedules.near_masked(step, self.options.steps, self.model.options.losses)
         return plan._replace(flags=(*plan.flags, near))
 
     @override
@@ -130,7 +131,7 @@ class FieldTrainer(RayTrainer):
 
     @override
     def predicted(self, batch: Batch, parts: FrameParts) -> Tensor:
-        """Points [R, 2] in the frames j, composited from evenly spaced samples, for held-out errors and hard mining.
+        """Points [R, 2] in the frames j, composited from evenly spaced samples, for held-out errors and sweeps.
 
         As in the published code, samples that leave the depth range keep their weight here, although the flow loss
         masks them. A ray's nearest sample lies on the near plane, so that mask would drop it at the slightest motion

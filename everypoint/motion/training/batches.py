@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 import torch
+import torch.nn.functional as F
 from torch import Tensor
 
 from everypoint.base.artifacts.matches import OCCLUDED, Matches
@@ -27,6 +28,7 @@ class SamplingRun(NamedTuple):
     scale: float  # stretches published steps (see :mod:`everypoint.motion.training.schedules`)
     holdout: float = 0.0  # share of rows that are never drawn
     device: torch.device | str = "cpu"  # of the matches and of all draws
+    count_maps: bool = False  # whether the table is an even sample, so that the sampler must apply the count maps
 
 
 class Batch(NamedTuple):
@@ -122,3 +124,18 @@ def by_weight(weight: Tensor, uniform: Tensor) -> Tensor:
     cumulated = weight.cumsum(-1)
     marks = between(0, cumulated[..., -1:], uniform)
     return torch.searchsorted(cumulated, marks, right=True)
+
+
+def running_sums(values: Tensor) -> Tensor:
+    """Sums [M + 1] of the first 0 ... M of integers [M]."""
+    return F.pad(values.cumsum(0), (1, 0))
+
+
+def rows_by_weight(sums: Tensor, offsets: Tensor, pair: Tensor, uniform: Tensor) -> Tensor:
+    """Rows [B, n] of pairs [B], drawn in proportion to their integer weights, from float64 numbers [B, n] in [0, 1).
+
+    ``sums`` are the :func:`running_sums` of the weights of all rows, and ``offsets`` the first row of each pair.
+    """
+    ends = sums[offsets]
+    marks = between(ends[pair, None], ends[pair + 1, None], uniform)
+    return torch.searchsorted(sums, marks, right=True) - 1

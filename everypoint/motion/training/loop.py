@@ -157,10 +157,12 @@ class Fitting(Loop):
 
         The held-out error is a median, so the collapse of a few frames shows only in the loss.
         """
+        self._health.add(row)
+        if not self.options.roll_back:
+            return
         first, loss = float(self._first_loss_of_phase), _own_loss(row)
         if loss > self.trainer.max_loss_rise * max(first, 1):
             raise CollapseError(f"the loss rose from {first:.1f} to {loss:.1f}")
-        self._health.add(row)
         if self._health.collapsed and self.trainer.lowers_error:
             raise CollapseError(self._health.rise)
 

@@ -36,7 +36,8 @@ class Setup(NamedTuple):
     def published_run(self, published_steps: int) -> SamplingRun:
         """The run of a published schedule, stretched to the preset's steps."""
         steps = self.preset.optimize.steps
-        return self.run(steps, scale_of(steps, self.preset.model.losses.ramp_steps, published_steps))
+        run = self.run(steps, scale_of(steps, self.preset.model.losses.ramp_steps, published_steps))
+        return run._replace(count_maps=bool(self.preset.flow) and self.preset.matches.count_maps == "until-mining")
 
     def frames(self) -> torch.Tensor:
         """The images on the device."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 import torch
@@ -181,7 +181,7 @@ class Trainer:
 
     def predicted(self, batch: Any, parts: Any) -> Tensor:
         """Predicted points [B, 2] in the batch's frames j; ``parts`` comes from the model."""
-        return self.model.transport(batch.xy_i, batch.i, batch.j, parts).xy
+        return self.tracked(batch, parts)
 
     def learns_motion(self, plan: StepSettings) -> bool:
         """Whether a step trains the bijection. Plug-ins act only in such steps."""
@@ -243,19 +243,22 @@ class Trainer:
         if not len(rows):
             return {"error": float("nan")}
         rows = rows[:: max(1, len(rows) // self.held_out_matches)]
-        with self.backend.running():
-            error = self._errors(rows)
+        error = self._errors(rows)
         apart = errors_by_motion(sampler.gather(rows), error, sampler.camera, self.model.frame_size)
         return {"error": float(error.median())} | apart
 
     @torch.no_grad()
-    def _errors(self, rows: Tensor) -> Tensor:
-        """Current errors [R] in px of rows [R] of the table."""
-        parts, errors = self.model.frame_parameters(), []
-        for part in rows.split(self.at_once):
-            batch = self.sampler.gather(part)
-            errors.append((self.predicted(batch, parts) - batch.xy_j).norm(dim=-1))
-        return torch.cat(errors)
+    def _errors(self, rows: Tensor, predict: Callable[[Batch, Any], Tensor] | None = None) -> Tensor:
+        """Current errors [R] in px of rows [R] of the table, by ``predict`` or else by :meth:`predicted`."""
+        predict = predict or self.predicted
+        with self.backend.step():
+            parts = self.model.frame_parameters()
+            batches = map(self.sampler.gather, rows.split(self.at_once))
+            return torch.cat([(predict(batch, parts) - batch.xy_j).norm(dim=-1) for batch in batches])
+
+    def tracked(self, batch: Batch, parts: Any) -> Tensor:
+        """The points [B, 2] in the batch's frames j that the model's tracks would have."""
+        return self.model.transport(batch.xy_i, batch.i, batch.j, parts).xy
 
     # ------------------------------------------------------------------------------------------------ the state
 

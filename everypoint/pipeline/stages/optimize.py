@@ -92,7 +92,7 @@ STAGE = Stage(
     outputs=("model.pt", "train.jsonl"),
     shown=("train.jsonl",),
     kept=("model.pt", "train.jsonl", "events", SNAPSHOTS),
-    sections=lambda _: ("model", "optimize", "long_tracks.losses"),
+    sections=lambda _: ("model", "optimize", "long_tracks.losses", "matches.count_maps"),
     unkeyed=("annotations",),  # snapshots never change the fit
     reads_source=lambda step, _: bool(step.options.optimize.score_every) and step.entry.kind == "tapvid",
     methods=lambda step: [step.options.model, step.options.optimize],

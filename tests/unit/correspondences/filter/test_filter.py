@@ -98,6 +98,16 @@ def test_between_three_and_four_and_a_half_pixels_is_neither(step, kept):
     assert {name: bool(flags.any()) for name, flags in found.items()} == {n: n == kept for n in found}
 
 
+@pytest.mark.parametrize("gap", [1, 2])
+def test_unfiltered_neighbours_keep_what_fails_both_checks_as_occluded(gap):
+    unfiltered = MatchOptions(filter_neighbours=False)
+    classes, hidden = occlusion(step=4, gap=gap, options=unfiltered)
+    assert np.array_equal(image(classes.cycle), ~hidden)
+    assert np.array_equal(image(classes.occluded), hidden & (gap == 1))
+    leaving = classified(constant(SIZE, (50, 0)), constant(SIZE, (0, 0)), options=unfiltered)
+    assert not leaving.occluded.any()  # a table cannot hold a target outside of the frame
+
+
 def test_rescue_thresholds_are_options():
     assert not occlusion(step=8, gap=1, options=MatchOptions(rescue_gap=0))[0].occluded.any()
     assert not occlusion(step=8, gap=1, options=MatchOptions(rescue_factor=3.0))[0].occluded.any()

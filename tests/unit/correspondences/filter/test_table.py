@@ -7,7 +7,6 @@ import pytest
 
 from everypoint.base.artifacts.matches import CYCLE, OCCLUDED, load_matches, save_matches
 from everypoint.config.matches import MatchOptions
-from everypoint.correspondences.filter import table
 from everypoint.correspondences.filter.table import build_matches
 from everypoint.correspondences.filter.video import MatchVideo
 from tests.unit.correspondences.filter.worlds import (
@@ -122,9 +121,8 @@ def test_pairs_without_a_reverse_are_left_out_and_counted():
 
 
 @pytest.mark.slow
-def test_a_pair_does_not_depend_on_the_others_without_count_weights(monkeypatch):
-    monkeypatch.setattr(table, "count_weights", lambda counts: np.ones(len(counts)))
-    whole, options = random_world(), MatchOptions(per_pair=40)
+def test_a_pair_does_not_depend_on_the_others_without_count_weights():
+    whole, options = random_world(), MatchOptions(per_pair=40, count_maps="until-mining")
     alone = MemoryStore({pair: whole._flows[pair] for pair in ((1, 3), (3, 1))})
     among, _ = build_matches(MatchVideo(whole, None, options), 5)
     single, _ = build_matches(MatchVideo(alone, None, options), 5)
@@ -134,7 +132,7 @@ def test_a_pair_does_not_depend_on_the_others_without_count_weights(monkeypatch)
 
 
 @pytest.mark.slow
-def test_count_weights_prefer_pixels_with_few_matches(monkeypatch):
+def test_count_weights_prefer_pixels_with_few_matches():
     # Frame 0 has three targets; its left half is matched in all of them, its right half in frame 1 only.
     still = constant(SIZE, (0, 0))
     far = still.copy()
@@ -145,9 +143,8 @@ def test_count_weights_prefer_pixels_with_few_matches(monkeypatch):
     store = MemoryStore(flows)
     shares = {}
     for weighted in (True, False):
-        if not weighted:
-            monkeypatch.setattr(table, "count_weights", lambda counts: np.ones(len(counts)))
-        draws = [build_matches(MatchVideo(store, None, MatchOptions(per_pair=64)), seed)[0] for seed in range(40)]
+        options = MatchOptions(per_pair=64, count_maps="always" if weighted else "until-mining")
+        draws = [build_matches(MatchVideo(store, None, options), seed)[0] for seed in range(40)]
         right = np.concatenate([m.xy_i[m.rows_pair == 0][:, 0] >= 16 for m in draws])
         shares[weighted] = right.mean()
     light, heavy = 1 / np.sqrt(4), 1 / np.sqrt(2)

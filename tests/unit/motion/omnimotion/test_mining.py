@@ -85,6 +85,18 @@ def trainer_of(name, mining, device="cpu"):
     return prepare(camera_matches(per_pair=20), preset, device, 0, np.zeros((6, *SIZE, 3), np.uint8))
 
 
+def test_error_maps_measure_the_heaviest_sample_as_tracks_do(monkeypatch):
+    monkeypatch.setattr("everypoint.motion.backends.cpu.backend.LOOPS", {})
+    trainer, measures = trainer_of("omnimotion", "error-maps"), []
+    monkeypatch.setattr(trainer.sampler, "update_maps_after", lambda _, errors_of: measures.append(errors_of))
+    trainer.after(0)
+    batch = trainer.sampler.gather(trainer.sampler.all_rows)
+    traced = trainer.model.trace(batch.xy_i, batch.i, batch.j)
+    heaviest = traced.mapped[torch.arange(len(batch.rows)), traced.weights.argmax(1)]
+    expected = (trainer.model.project(heaviest, batch.j).xy - batch.xy_j).norm(dim=1)
+    torch.testing.assert_close(measures[0](batch.rows), expected, atol=1e-3, rtol=0)
+
+
 each_rule = pytest.mark.parametrize(
     "rule",
     [("omnimotion", "error-maps"), ("omnimotion-fast", "error-maps"), ("omnimotion-fast", "accumulated")],

@@ -101,6 +101,15 @@ def test_a_collapse_that_the_median_error_hides_shows_in_the_loss(tmp_path):
     assert [(row["loss"], row.get("retries")) for row in jsonl(tmp_path)] == [(3, None), (2.5, 1), (2, 1)]
 
 
+@pytest.mark.slow
+def test_without_the_roll_back_a_fit_returns_only_from_values_that_are_not_finite(tmp_path):
+    made = trainer("motion-model", steps=3, optimize={"log_every": 1, "roll_back": False})
+    losses = iter([3.0, 90.0, torch.nan, 2.0])
+    made.update = lambda *_: {"loss": torch.tensor(next(losses))}
+    Fitting(made, Checkpoints(tmp_path / "checkpoints", "f")).train()
+    assert [(row["loss"], row.get("retries")) for row in jsonl(tmp_path)] == [(3, None), (90, None), (2, 1)]
+
+
 @torch.no_grad()
 def ruin(made, step):
     """Scramble the bijection in step 14, unless the fit has become more careful."""

@@ -122,14 +122,15 @@ def test_ramp_steps_keep_the_published_ramps_in_a_shorter_run():
     assert weights["acceleration"] == 0
 
 
+@pytest.mark.parametrize(("steps", "ramp_steps"), [(100_000, None), (200_000, 100_000)])
+def test_the_near_mask_ends_at_step_4000_of_the_published_schedule(steps, ramp_steps):
+    losses = FieldLosses(mask_near=0.04, ramp_steps=ramp_steps)
+    masked = [step for step in (0, 3999, 4000, 99_999) if omnimotion_schedules.near_masked(step, steps, losses)]
+    assert masked == [0, 3999]
+    assert not omnimotion_schedules.near_masked(0, steps, FieldLosses(ramp_steps=ramp_steps))
+
+
 def test_shares_of_a_run_turn_into_its_steps():
-    assert [omnimotion_schedules.near_masked(step, 100_000, 0.04) for step in (0, 3999, 4000, 99_999)] == [
-        True,
-        True,
-        False,
-        False,
-    ]
-    assert not omnimotion_schedules.near_masked(0, 100_000, 0.0)
     assert [omnimotion_schedules.code_frozen(step, 100_000, 0.4) for step in (39_999, 40_000)] == [False, True]
     assert not omnimotion_schedules.code_frozen(99_999, 100_000, None)
     assert omnimotion_schedules.code_frozen(0, 10, 0.0)

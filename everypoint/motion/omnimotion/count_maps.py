@@ -1,0 +1,43 @@
+"""OmniMotion's count maps: matches are drawn more often where a pixel has a match in few other frames.
+
+The published code counts per pixel. A table has only a sample of each pair, so here the counts are estimated per cell.
+
+Source: Wang et al., Tracking Everything Everywhere All at Once, ICCV 2023.
+"""
+
+import math
+
+import numpy as np
+import torch
+from torch import Tensor
+
+from everypoint.base.artifacts.matches import Matches
+from everypoint.correspondences.filter.reservoir import count_weights, integer_weights
+from everypoint.motion.training.batches import rows_by_weight, running_sums
+
+
+class CountMaps:
+    """Draws the ``trainable`` bool [M] rows of a table that is an even sample of each pair's valid pixels."""
+
+    def __init__(self, matches: Matches, trainable: np.ndarray, device: torch.device) -> None:
+        weights = count_weights(estimated_counts(matches)) * trainable
+        self._sums = running_sums(integer_weights(weights, device))
+        self._offsets = torch.from_numpy(matches.offsets.astype(np.int64)).to(device)
+
+    def rows(self, pair: Tensor, uniform: Tensor) -> Tensor:
+        """Rows [B, n] of pairs [B], from float64 numbers [B, n] in [0, 1)."""
+        return rows_by_weight(self._sums, self._offsets, pair, uniform)
+
+
+def estimated_counts(matches: Matches) -> np.ndarray:
+    """For each row [M], the number of frames in which its pixel has a valid match, averaged over a small square.
+
+    The square is as large as is needed to hold one row of each pair. So the counts of a complete table are exact.
+    """
+    pixels_per_row = matches.valid_count / np.diff(matches.offsets).clip(min=1)  # [P]
+    side = math.ceil(math.sqrt(pixels_per_row.max()))
+    cell_areas = np.outer(*(np.bincount(np.arange(length) // side) for length in matches.size))  # smaller at the edges
+    pair, (x, y) = matches.rows_pair, (matches.xy_i // side).astype(np.int64).T
+    cell = np.ravel_multi_index((matches.pairs[pair, 0], y, x), (matches.frames, *cell_areas.shape))
+    of_other_rows = np.bincount(cell, pixels_per_row[pair])[cell] - pixels_per_row[pair]
+    return (of_other_rows + 1) / cell_areas[y, x]  # a row in its own cell is no sample, so it counts as one pixel
