@@ -139,19 +139,22 @@ def _of_training(preset: ModelPreset) -> Rules:
         yield ["model.nvp.frequencies"], "model.nvp.encoding replaces them"
     if preset.optimize.match_weights and not preset.long_tracks:
         mining = ["model.sampler.hard_share", "model.sampler.mining", "model.sampler.refresh"]
-        yield mining, "optimize.match_weights replaces hard mining"
+        yield [*mining, "model.sampler.maps_every"], "optimize.match_weights replaces hard mining"
     if not isinstance(model, (RayField, Pixels)):
         yield ["optimize.code_learning_rate"], "its model has no codes of frames"
     elif not model.sampler.hard_share:
-        yield ["model.sampler.mining", "model.sampler.refresh"], "model.sampler.hard_share is 0"
+        yield [f"model.sampler.{name}" for name in ("mining", "refresh", "maps_every")], "model.sampler.hard_share is 0"
     elif model.sampler.mining == "error-maps":
-        yield ["model.sampler.refresh"], "error maps follow the published schedule"
+        yield ["model.sampler.refresh"], "error maps follow model.sampler.maps_every"
+    else:
+        yield ["model.sampler.maps_every"], "model.sampler.mining is not error-maps"
 
 
 def _on_tracks(preset: ModelPreset) -> Rules:
     model = preset.model
     starts = ["model.motion_nearer", "model.median_depth", "model.prior_scale"]
-    yield [*starts, "model.sampler.long_points", "model.losses.ramp_steps", "optimize.decay"], ON_TRACKS
+    schedules = ["model.losses.ramp_steps", "model.sampler.maps_every", "optimize.decay"]
+    yield [*starts, "model.sampler.long_points", *schedules], ON_TRACKS
     if not isinstance(model, Lattice):
         yield ["long_tracks.losses.smoothness"], "only the kind lattice has this loss"
     else:

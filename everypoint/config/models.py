@@ -183,6 +183,10 @@ class RayDraws(Options):
         "the next frame, as in OmniMotion's code. Null: accumulated, but no hard mining with long tracks.",
     )
     refresh: PositiveInt = Field(500, description="Steps between updates of the error-weighted tables.")
+    maps_every: PositiveInt | None = Field(
+        None,
+        description="With error-maps, the steps before the first maps and between two. Null: a fifth of `ramp_steps`.",
+    )
 
 
 class _RayLosses(Options):

@@ -28,7 +28,7 @@ from everypoint.base.artifacts.matches import Matches
 from everypoint.config.models import RayDraws
 from everypoint.errors import ArtifactError, InputError
 from everypoint.motion.omnimotion.count_maps import CountMaps
-from everypoint.motion.omnimotion.error_maps import EVERY_STEPS, ErrorMaps
+from everypoint.motion.omnimotion.error_maps import EVERY_STEPS, LEAST_PER_FRAME, ErrorMaps
 from everypoint.motion.training import schedules
 from everypoint.motion.training.batches import (
     Batch,
@@ -44,6 +44,7 @@ from everypoint.motion.training.batches import (
 
 _TURNS = 2**62  # not a step: random stream of the orders of frames
 _SECOND_TOP = 2.0**40  # integer weight that stands for a share of 1
+MEASURING_COST = 4  # sweeps and error maps measure at most a quarter of the matches drawn since the last ones
 ERROR_MEMORY = 0.7  # weight of the past in the running mean of a match's error
 FLOOR = 0.02  # least weight of a match or frame, as a share of the largest, so that all can be drawn
 _TOP = 32_000  # largest weight of a match; with the floor added it still fits int16
@@ -72,8 +73,10 @@ class RaySampler(Sampler):
         self._hard_from = schedules.step_of(self.hard_start, run.steps)
         self.by_maps = bool(options.hard_share) and options.mining == "error-maps"
         if self.by_maps:
-            self._hard_from = max(1, round(EVERY_STEPS * run.scale))
-            self._adjacent = self._tensor(_adjacent_rows(matches, self._trainable))
+            self._hard_from = options.maps_every or max(1, round(EVERY_STEPS * run.scale))
+            drawn, adjacent = self._hard_from * options.pairs * options.points, _adjacent_rows(matches, self._trainable)
+            affordable = max(drawn // MEASURING_COST, LEAST_PER_FRAME * matches.frames)
+            self._adjacent = self._tensor(adjacent[:: -(-len(adjacent) // affordable)])
             self._size = matches.size
         self._hard_points = self._tensor(_spread(options.points, options.hard_share))
         self._count_maps = CountMaps(matches, self._trainable, self.device) if run.count_maps else None

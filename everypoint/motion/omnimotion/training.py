@@ -15,7 +15,7 @@ from everypoint.motion.layers.operations import operation
 from everypoint.motion.model import Anchor
 from everypoint.motion.omnimotion import schedules as omnimotion_schedules
 from everypoint.motion.omnimotion.method import FrameParts, OmniMotionModel, objective
-from everypoint.motion.omnimotion.sampler import RaySampler
+from everypoint.motion.omnimotion.sampler import MEASURING_COST, RaySampler
 from everypoint.motion.training import schedules
 from everypoint.motion.training.batches import Batch, mix
 from everypoint.motion.training.schedules import PUBLISHED_STEPS
@@ -24,7 +24,6 @@ from everypoint.motion.training.trainer import StepSettings, Trainer
 
 SWEEP_EVERY = 0.2  # share of the steps between sweeps; a sweep also measures matches that were not drawn
 SWEEP_ROWS = 65536  # matches per sweep, at most
-SWEEP_COST = 4  # a sweep measures at most a quarter of the matches drawn since the last one
 _JITTER = 2**61  # random stream of the positions of samples along rays
 
 
@@ -79,7 +78,7 @@ class RayTrainer(Trainer):
         every = schedules.step_of(SWEEP_EVERY, self.options.steps)
         if not (options.hard_share and every) or (step + 1) % every:
             return
-        limit = min(SWEEP_ROWS, max(1, int(every * options.pairs * options.points / SWEEP_COST)))
+        limit = min(SWEEP_ROWS, max(1, int(every * options.pairs * options.points / MEASURING_COST)))
         parts = max(1, -(-len(self.sampler.all_rows) // limit))
         rows = self.sampler.sweep_rows((step + 1) // every % parts, parts)
         self.sampler.note_sweep(rows, self._errors(rows))

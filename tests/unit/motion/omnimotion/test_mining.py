@@ -53,6 +53,18 @@ def test_errors_that_are_not_finite_give_valid_draws(mining, error):
     assert 0 <= sampler.draw(5).rows.min() <= sampler.draw(5).rows.max() < len(matches)
 
 
+def test_maps_follow_their_own_period_and_measure_fewer_matches_than_are_drawn_meanwhile(monkeypatch):
+    monkeypatch.setattr("everypoint.motion.omnimotion.sampler.LEAST_PER_FRAME", 1)
+    options = RayDraws(pairs=4, points=20, mining="error-maps", maps_every=5)
+    sampler, measured = RaySampler(camera_matches(), options, RUN._replace(scale=1.0)), {}
+    for step in range(11):
+        sampler.update_maps_after(step, lambda rows, step=step: measured.setdefault(step, rows).float())
+    assert list(measured) == [4, 9]
+    assert [sampler.mines(step) for step in (4, 5)] == [False, True]
+    assert 50 < len(measured[4]) <= 5 * 4 * 20 / 4
+    assert len(sampler.gather(measured[4]).i.unique()) == sampler.frames
+
+
 def test_error_maps_need_neighbouring_frames():
     with pytest.raises(InputError, match="neighbouring frames"):
         RaySampler(camera_matches(gaps=(2,)), RayDraws(mining="error-maps"), RUN)
