@@ -25,7 +25,7 @@ from everypoint.base.artifacts import atomic
 OUT = ROOT / "benchmarks" / "out" / "gpu"
 ROW = "row: "  # begins a line in which a part reports a row
 PARTS = ("card", "omnimotion", "raft", "cadex", "chain", "tests", "fast-presets", "variants")
-BY_NAME = ("whole-chain",)
+BY_NAME = ("whole-chain", "whole-cadex")
 
 
 def run_part(name: str, command: list[str], seconds: float) -> list[list[str]]:
@@ -70,11 +70,14 @@ def main() -> None:
     parser.add_argument(
         "--authors", default="", help="a checkout of OmniMotion's authors, to time its step beside ours"
     )
-    parser.add_argument("--steps", type=int, default=100_000, help="of the fit in the part whole-chain")
+    parser.add_argument("--steps", type=int, help="of the fits in whole-chain and whole-cadex, if not their presets'")
+    parser.add_argument(
+        "--zoedepth", default="zoedepth-nyu-kitti", help="its weights in whole-cadex: an asset or a file"
+    )
     parser.add_argument("--device", choices=["cuda", "cpu"], default="cuda")
     parser.add_argument("--tiny", action="store_true", help="the least of every part, to try the program itself")
     given = parser.parse_args()
-    settings = json.dumps({name: getattr(given, name) for name in ("device", "tiny", "authors", "steps")})
+    settings = json.dumps({name: getattr(given, name) for name in ("device", "tiny", "authors", "steps", "zoedepth")})
     commands = {part: [sys.executable, "-m", "benchmarks.speed.gpu_parts", part, settings] for part in given.parts}
     print(measure(commands, 60 * given.minutes))
 

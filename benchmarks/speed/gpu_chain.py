@@ -1,4 +1,4 @@
-"""Whole runs of Snakemake on the clip judo at 256x256, for :mod:`gpu_parts`. Each starts with empty results."""
+"""Whole runs of Snakemake on the clip judo, for :mod:`gpu_parts`. Each starts with empty results."""
 
 import json
 import os
@@ -10,6 +10,7 @@ from typing import Any
 from benchmarks.common.runs import SHARED, Run, run_workflow
 from benchmarks.speed.gpu import OUT
 from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.runs.fit_log import RETRIES, SCORES, load_rows
 from everypoint.base.host.system import processors
 from everypoint.config.presets import load_preset
 
@@ -18,6 +19,9 @@ FIRST_JOBS = ("flow", "features", "matches")
 SEEDS = [0, 1, 2]
 TINY_BATCH = {"model": {"sampler": {"pairs": 2, "points": 4}}}
 DINO = {"features": {"weights": "timm-dino-vits16"}}  # timm's copy of the authors' weights, which has a hash
+SIZES = {"omnimotion": [256, 256], "cadex": [480, 854]}  # as in their papers
+CHAIN_THRESHOLDS_PX = (48, 3)  # of the cycle check: that of OmniMotion's paper, and the default of `chain`
+SNAPSHOTS = 10  # of a whole fit
 
 
 def _run(name: str, config: dict[str, Any], device: str, *, tiny: bool, further: str = "") -> Run:
@@ -25,11 +29,12 @@ def _run(name: str, config: dict[str, Any], device: str, *, tiny: bool, further:
     shutil.rmtree(work, ignore_errors=True)
     shutil.copytree(CLIP, work / "videos" / CLIP.name)
     shutil.copy(CLIP.with_suffix(".annotations.npz"), work / "videos")
-    config = config | {"videos": str(work / "videos"), "device": device, "frames": {"resize": [256, 256]}}
+    config = {"videos": str(work / "videos"), "device": device, "frames": {"resize": SIZES["omnimotion"]}} | config
     if tiny:
         few = TINY_BATCH | {"optimize": {"steps": 6}}
         config |= {"frames": {"resize": [128, 128], "max_frames": 3}, "overrides": config["overrides"] | {"all": few}}
-    os.environ["TORCHINDUCTOR_CACHE_DIR"] = str(work / "compiled")  # as in a user's first run
+    for variable in ("TORCHINDUCTOR_CACHE_DIR", "TRITON_CACHE_DIR"):  # empty, as in a user's first run
+        os.environ[variable] = str(work / "compiled")
     return run_workflow(work, config, processors(), further)
 
 
@@ -42,7 +47,7 @@ def _job_seconds(results: Path, rule: str) -> float:
 def _first_jobs(results: Path) -> tuple[str, str]:
     seconds = [_job_seconds(results, rule) for rule in FIRST_JOBS]
     each = " + ".join(f"{value:.1f}" for value in seconds)
-    return "`flow`, `features` and `matches` for the 1,122 pairs of judo", f"{each} = {sum(seconds):.1f} s"
+    return "`flow`, `features` and `matches` for judo", f"{each} = {sum(seconds):.1f} s"
 
 
 def _scores(results: Path, method: str) -> dict[str, float]:
@@ -55,23 +60,38 @@ def before_the_fit(device: str, *, tiny: bool) -> Iterator[tuple[str, str]]:
     yield _first_jobs(_run("chain", config, device, tiny=tiny, further="--until matches").results)
 
 
-def whole(device: str, steps: int, *, tiny: bool) -> Iterator[tuple[str, str]]:
-    """The time and the scores of `omnimotion`, beside those of chaining its flows."""
-    chained = {"preset": "chain", "flow": load_preset("omnimotion").flow.model_dump(mode="json")}
+def whole(method: str, changes: dict[str, Any], device: str, *, tiny: bool) -> Iterator[tuple[str, str]]:
+    """The time, the curve and the scores of a paper's preset with some ``changes``, beside chaining its flows."""
+    preset = load_preset(method, {method: changes})
+    steps, flow = 6 if tiny else preset.optimize.steps, preset.flow.model_dump(mode="json")
+    every = steps if tiny else max(steps // SNAPSHOTS, 1)
+    chains = {f"chained-{px}": {"preset": "chain", "flow": flow, "cycle_threshold": px} for px in CHAIN_THRESHOLDS_PX}
     config = {
-        "methods": ["omnimotion", "raft-chained"],
-        "variants": {"raft-chained": chained},
-        "overrides": {"omnimotion": DINO | {"optimize": {"steps": 6 if tiny else steps, "score_every": steps // 10}}},
+        "methods": [method, *chains],
+        "variants": chains,
+        "frames": {"resize": SIZES[method]},
+        "overrides": {method: changes | {"optimize": {"steps": steps, "score_every": every}}},
         "overlay": {"enabled": True},
     }
-    run = _run("whole-chain", config, device, tiny=tiny)
+    run = _run(f"whole-{method}", config, device, tiny=tiny)
     yield "`snakemake` from the frames of judo to the report", f"{run.seconds / 60:.1f} min"
     yield _first_jobs(run.results)
     yield f"`optimize` with {steps:,} steps", f"{_job_seconds(run.results, 'optimize') / 60:.1f} min"
-    for method, title in (("omnimotion", "`omnimotion`"), ("raft-chained", "chained RAFT from the same flows")):
-        scores = _scores(run.results, method)
-        figures = (scores[name] for name in ("average_jaccard", "average_pts_within_thresh", "occlusion_accuracy"))
-        yield f"AJ, δ and OA of {title}", ", ".join(f"{100 * figure:.1f}" for figure in figures)
+    yield from _curves(load_rows(run.results / CLIP.name / "optimize" / method / "train.jsonl"))
+    titles = [f"chained RAFT from the same flows, occluded from {px} px on" for px in CHAIN_THRESHOLDS_PX]
+    for name, title in zip(config["methods"], [f"`{method}`", *titles], strict=True):
+        scores = _scores(run.results, name)
+        yield f"AJ, δ and OA of {title}", ", ".join(f"{100 * scores[score]:.1f}" for score in SCORES)
+
+
+def _curves(rows: list[dict[str, Any]]) -> Iterator[tuple[str, str]]:
+    """What the log of a fit tells."""
+    snapshots = [row for row in rows if row.get("snapshot")]
+    yield "the steps alone, with their log", f"{rows[-1]['seconds'] / 60:.1f} min"
+    yield "roll-backs", str(rows[-1].get(RETRIES, 0))
+    yield "AJ after each tenth of the steps", ", ".join(f"{100 * row['average_jaccard']:.1f}" for row in snapshots)
+    errors = (f"{row['error_moving']:.2f}" for row in snapshots if "error_moving" in row)
+    yield "error of held-out moving points in px, likewise", ", ".join(errors)
 
 
 def fast_presets(device: str, *, tiny: bool) -> Iterator[tuple[str, str]]:

@@ -28,7 +28,8 @@ class Settings(NamedTuple):
     device: str
     tiny: bool
     authors: str
-    steps: int
+    steps: int | None
+    zoedepth: str
 
 
 def card(settings: Settings) -> Rows:
@@ -105,8 +106,18 @@ def chain(settings: Settings) -> Rows:
 
 def whole_chain(settings: Settings) -> Rows:
     """`omnimotion` with all its steps."""
+    yield from _whole("omnimotion", gpu_chain.DINO, settings)
+
+
+def whole_cadex(settings: Settings) -> Rows:
+    """`cadex` with all its steps."""
+    yield from _whole("cadex", {"depth": {"weights": settings.zoedepth}}, settings)
+
+
+def _whole(method: str, changes: dict[str, Any], settings: Settings) -> Rows:
     yield from card(settings)
-    yield from gpu_chain.whole(settings.device, settings.steps, tiny=settings.tiny)
+    length = {"optimize": {"steps": settings.steps}} if settings.steps else {}
+    yield from gpu_chain.whole(method, changes | length, settings.device, tiny=settings.tiny)
 
 
 def fast_presets(settings: Settings) -> Rows:
