@@ -128,7 +128,8 @@ class VideoReport:
     @property
     def all_warnings(self) -> list[str]:
         """The warnings about the video file and its stages, without duplicates, then about cuts and fits."""
-        found, cuts = (self.meta.warnings, self.meta.cuts) if self.meta else ([], [])
+        found = self.meta.warnings if self.meta else []
+        cuts = [self.meta.start + self.meta.stride * cut for cut in self.meta.cuts] if self.meta else []
         warnings = [*found, *self.warnings]
         if cuts and not any("cut" in text.lower() for text in warnings):
             warnings.append(f"shot cut at frame {', '.join(map(str, cuts))}: tracks end there")

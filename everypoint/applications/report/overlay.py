@@ -169,6 +169,7 @@ class _Scene:
         self.doubted = chosen.confidence < DOUBTFUL
         self.colours = track_colours(chosen)  # uint8 [N, 3]
         self.lines = chosen.lines
+        self.numbers = tracks.source_frames
         self.style = style_for(self.size, len(self.colours))
 
     def resized(self, frame: np.ndarray) -> np.ndarray:
@@ -216,7 +217,7 @@ class _Scene:
         canvas.add(drawn, origin)
 
     def label(self, picture: np.ndarray, t: int) -> np.ndarray:
-        """Write the frame number into the lower left corner, and how many points are drawn if not all are.
+        """Write the frame's number in the source into the lower left corner, and how many points are drawn if not all.
 
         Frames that are too small stay as they are.
         """
@@ -227,5 +228,5 @@ class _Scene:
         rim = [((x + right, y + down), RIM) for right in (-1, 1) for down in (-1, 1)]  # thicker letters would be wider
         for where, colour in [*rim, ((x, y), (235, 235, 235))]:
             font = cv2.FONT_HERSHEY_SIMPLEX
-            cv2.putText(picture, f"{t}{self.note}", where, font, self.style.text, colour, 1, cv2.LINE_AA)
+            cv2.putText(picture, f"{self.numbers[t]}{self.note}", where, font, self.style.text, colour, 1, cv2.LINE_AA)
         return picture

@@ -9,7 +9,7 @@ from everypoint.data.marks.columns import find_table
 from everypoint.data.marks.formats.numeric import rows_in
 from everypoint.data.marks.mark import Mark
 from everypoint.data.marks.reading import NO_VIDEO, read_marks
-from everypoint.data.marks.saving import marks_file, table_beside, update_marks
+from everypoint.data.marks.saving import marks_file, read_for_saving, update_marks
 from everypoint.data.marks.source import MarkSource
 from everypoint.data.points.importing import described
 from everypoint.data.video.frame_names import FrameNames
@@ -51,8 +51,8 @@ def import_marks(path: Path, video: Path, *, overwrite: bool = False) -> str:
         raise InputError(f"{shown(path.name)} does not fit {meta.name}", why)
     names = {mark.object for mark in marks}
     file = marks_file(entry)
-    before = read_marks(file, meta, entry) if file.exists() else []
-    with merging(table_beside(file), _by_key(before), path, _by_key(marks), overwrite=overwrite) as rows:
+    before, table = read_for_saving(file, meta, entry)
+    with merging(table, _by_key(before), path, _by_key(marks), overwrite=overwrite) as rows:
         file = update_marks(file, before, [mark for own in rows.values() for mark in own], meta, entry)
     objects = f"{len(names)} object{'s' * (len(names) != 1)}"
     return f"{shown(file)}: {objects}, marked in {len(frames)} frame{'s' * (len(frames) != 1)}"

@@ -11,9 +11,10 @@ from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.sections import FramesOptions
 from everypoint.data.points.formats.sleap import videos_named_in
 from everypoint.data.points.labels import Labels
-from everypoint.data.points.queries_csv import Place, places_of, with_all_frames, writable_file, write_tracks
+from everypoint.data.points.queries_csv import Place, places_of, queries_file, table_beside
 from everypoint.data.points.reading import read_labels
 from everypoint.data.points.roles import joined_roles
+from everypoint.data.points.saving import write_tracks
 from everypoint.data.video.paths import shown
 from everypoint.data.video.reader import Reader
 from everypoint.data.video.sources.beside import SLEAP
@@ -44,16 +45,17 @@ def import_labels(path: Path, video: Path, *, overwrite: bool = False, predictio
     entry = only_entry(video)
     meta = described(entry)
     labels = read_labels(path, meta, entry, predictions=predictions)
-    file = writable_file(entry, meta)
+    file = queries_file(entry)
     before = read_labels(file, meta, entry) if file.exists() else None
     ids, roles = joined_roles(_roles_of(before), _roles_of(labels))
     labels = labels._replace(rows=labels.rows._replace(ids=ids))
-    with merging(file, _by_key(before), path, _by_key(labels), overwrite=overwrite) as rows:
+    table = table_beside(file, entry) if before and before.converted else file
+    with merging(table, _by_key(before), path, _by_key(labels), overwrite=overwrite) as rows:
         tracks: dict[str, list[Place]] = {name: [] for name in _roles_of(before)}
         for (name, _, _), place in rows.items():
             tracks.setdefault(name, []).append(place)
         tracks = {name: own if any(place.visible for place in own) else [] for name, own in tracks.items()}
-        write_tracks(file, with_all_frames(meta), tracks, roles)
+        file = write_tracks(file, meta, tracks, roles, entry)
     points, count = len(labels.rows.ids), len(set(labels.rows.t.tolist()))
     return f"{shown(file)}: {points} point{'s' * (points != 1)}, labelled in {count} frame{'s' * (count != 1)}"
 

@@ -40,7 +40,9 @@ class Labels(NamedTuple):
     name: str  # of the file, for messages
     rows: Rows
     roles: dict[str, Role]
-    converted: bool = True  # False: a table of ours with these very numbers, to which rows can be added
+    converted: bool = True  # False: they are the numbers of ``table``, which can therefore be edited in place
+    table: Table | None = None  # if the file is a table of ours
+    first_frame: int = 0  # the number that this table gives to the video's first frame
 
 
 @dataclass(frozen=True)

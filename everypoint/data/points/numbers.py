@@ -8,6 +8,16 @@ MISSING = ("", "nan", "na", "n/a", "#n/a", "none", "null", "<na>", "-")  # cells
 _THOUSANDS = re.compile(r"[+-]?[1-9]\d?,\d{3}")  # 1,234 is 1234 for some and 1.234 for others
 
 
+def with_comma(number: str) -> str:
+    """A number with a decimal comma that nobody takes for a separator of thousands.
+
+    >>> with_comma("30.5"), with_comma("1.234")
+    ('30,5', '1,2340')
+    """
+    number = number.replace(".", ",")
+    return number + "0" if _THOUSANDS.fullmatch(number) else number
+
+
 class Numbers:
     """Reads the numbers of one table, which must all have the same decimal sign.
 

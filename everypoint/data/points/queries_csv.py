@@ -5,27 +5,20 @@ row is the query, the others are corrections. The file counts the frames of the 
 """
 
 import logging
-import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 import numpy as np
 
-from everypoint.base.artifacts.points import NO_RANGE, Corrections, Role
-from everypoint.base.artifacts.users_files import keep_copy
+from everypoint.base.artifacts.points import NO_RANGE, Corrections
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.points.labels import Labels
 from everypoint.data.points.query_rows import Place, rows_in_use
-from everypoint.data.points.reading import own_columns, read_labels
-from everypoint.data.points.table import Sheet, Table
-from everypoint.data.points.table_editor import TableEditor
-from everypoint.data.video.sources.beside import SLEAP
+from everypoint.data.video.sources.beside import TABLES, edited_table
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 
 log = logging.getLogger(__name__)
-
-COLUMNS = ("t", "x", "y", "id", "visible")
 
 
 # ------------------------------------------------------------------------------------------------ reading
@@ -57,14 +50,25 @@ def queries_of(labels: Labels, meta: VideoMeta) -> tuple[np.ndarray, list[str], 
     return places[queries], [rows.ids[track] for track in tracks], corrections
 
 
-# ------------------------------------------------------------------------------------------------ writing
+# -------------------------------------------------------------------------------------------------- files
 
 
 def queries_file(entry: Entry) -> Path:
-    """Where the queries of a video are saved; raises :class:`InputError` for entries of a data set."""
-    if entry.queries is not None and entry.queries.suffix.lower() not in (SLEAP, ".xls"):
-        return entry.queries
-    return file_beside(entry, "queries.csv")
+    """The file that has a video's points now, or else the table in which they would be saved.
+
+    Raises :class:`InputError` for entries of a data set.
+    """
+    file = entry.queries or file_beside(entry, "queries.csv")
+    while (beside := table_beside(file, entry)) != file and beside.exists():  # it was saved after the video was found
+        file = beside
+    return file if file.exists() or file.suffix.lower() in TABLES else file_beside(entry, "queries.csv")
+
+
+def table_beside(file: Path, entry: Entry | None) -> Path:
+    """The table that gets the points of a file which cannot be edited in place, and that runs read instead."""
+    if file.suffix.lower() == ".csv":
+        return edited_table(file)
+    return file_beside(entry, "queries.csv") if entry else file.with_suffix(".csv")
 
 
 def file_beside(entry: Entry, ending: str) -> Path:
@@ -79,88 +83,12 @@ def file_beside(entry: Entry, ending: str) -> Path:
     return video.with_name((video.name if entry.kind == "images" else video.stem) + f".{ending}")
 
 
-def writable_file(entry: Entry, meta: VideoMeta) -> Path:
-    """The file of queries, ready for :func:`write_tracks`: other programs' labels and units are converted first.
-
-    Their file stays as it is. If the new table needs its name, it gets the ending ``.before``.
-    """
-    path = queries_file(entry)
-    source = path if path.exists() else entry.queries
-    if (
-        source is not None
-        and source.exists()
-        and ((labels := read_labels(source, meta, entry)).converted or source != path)
-    ):
-        if source == path:
-            keep_copy(path)
-        table = TableEditor(Table.empty(COLUMNS), with_all_frames(meta))
-        _edit(table, places_of(labels), labels.roles)
-        for name, t, cells in _own_cells(source, labels):
-            table.add_cells(name, t, cells)
-        table.write(path)
-    return path
-
-
 def places_of(labels: Labels) -> dict[str, list[Place]]:
     """The rows of each track, by id; t counts the frames of the source."""
-    rows, found = labels.rows, {name: list[Place]() for name in labels.rows.ids}
-    columns = rows.track, rows.t, rows.x, rows.y, rows.visible, rows.until
-    for track, t, x, y, visible, until in zip(*(of.tolist() for of in columns), strict=True):
-        found[rows.ids[track]].append(Place(t, x, y, visible, None if until == NO_RANGE else until))
+    found = {name: list[Place]() for name in labels.rows.ids}
+    for track, place in zip(labels.rows.track.tolist(), labels.rows.places(), strict=True):
+        found[labels.rows.ids[track]].append(place)
     return found
-
-
-def with_all_frames(meta: VideoMeta) -> VideoMeta:
-    """Describes the same video with every frame in use."""
-    height, width = meta.original_size
-    return VideoMeta(meta.name, meta.source, "", meta.fps, sys.maxsize, height, width, height, width)
-
-
-def _own_cells(file: Path, labels: Labels) -> Iterator[tuple[str, int, dict[str, str]]]:
-    """The id and the frame of each label in a table of ours, with its cells in the user's own columns by title."""
-    rows = labels.rows
-    if rows.line.any():  # the readers of other programs' files note no lines
-        table = Sheet(file).points()
-        own, cells = own_columns(table), dict(table.rows())
-        for track, t, line in zip(rows.track.tolist(), rows.t.tolist(), rows.line.tolist(), strict=True):
-            yield rows.ids[track], t, {table.header[column]: cells[line][column] for column in own}
-
-
-def editor_of(path: Path, meta: VideoMeta) -> TableEditor:
-    """The editor of ``NAME.queries.csv``, a new or an existing one; raises :class:`InputError` if it is unreadable."""
-    return TableEditor(Sheet(path).points() if path.exists() else Table.empty(COLUMNS), meta)
-
-
-def write_tracks(
-    path: Path, meta: VideoMeta, tracks: Mapping[str, Sequence[Place]], roles: Mapping[str, Role] | None = None
-) -> None:
-    """Write where some tracks go into ``NAME.queries.csv``, a new or an existing one, atomically.
-
-    Other tracks, other columns, and rows at frames that are not in use stay as they are, and so do the separator and
-    the decimal sign. To undo a correction, write the places that the track had before. If no row is left, the file is
-    deleted: the workflow refuses empty ones.
-
-    Args:
-        path: see :func:`queries_file`.
-        meta: of the video; the places' t counts the frames in use.
-        tracks: by id, the query and then the corrections; an empty sequence removes the track.
-        roles: by id; their columns are added when they are first needed.
-
-    Raises:
-        InputError: the file cannot be read, or a track would be visible in no frame or outside the frame.
-    """
-    table = editor_of(path, meta)
-    _edit(table, tracks, roles or {})
-    table.write(path)
-
-
-def _edit(table: TableEditor, tracks: Mapping[str, Sequence[Place]], roles: Mapping[str, Role]) -> None:
-    """Set the places and roles of tracks. Lines to tracks that ``roles`` does not name stay."""
-    for name, places in tracks.items():
-        table.set_places(name, places)
-        if role := roles.get(name):
-            others = (end for end in table.roles[name].lines if end not in roles)
-            table.set_role(name, role._replace(lines=tuple(dict.fromkeys([*role.lines, *others]))))
 
 
 def measure_file(entry: Entry) -> Path:

@@ -49,6 +49,11 @@ class Rows(NamedTuple):
     visible: np.ndarray  # bool [R]
     until: np.ndarray  # int [R], the last frame of an occlusion, or NO_RANGE
 
+    def places(self) -> list[Place]:
+        """The label of each row."""
+        rows = zip(*(of.tolist() for of in (self.t, self.x, self.y, self.visible, self.until)), strict=True)
+        return [Place(t, x, y, visible, None if until == NO_RANGE else until) for t, x, y, visible, until in rows]
+
 
 def rows_of(table: Table) -> Iterator[tuple[int, str, list[str]]]:
     """Line number, id and cells of each row, without a row of units below the header. The default id is the line."""

@@ -20,6 +20,7 @@ from everypoint.data.points.table import NAMES, SOURCE_FRAME, Table, plain
 from everypoint.data.points.units import FROM_1, name_and_unit, pixel_in
 from everypoint.data.points.visibility import Visibility
 from everypoint.data.video.paths import shown
+from everypoint.data.video.sources.beside import WORKBOOKS
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 
@@ -62,7 +63,7 @@ def read_labels(
 
 
 def _read_ours(source: Source, last: int | None) -> Labels:
-    table = own_rows(source, whole := source.sheet.points())
+    table = own_rows(source, source.sheet.points())
     if _is_tracker(table):
         why = "it seems to be a table of Tracker, whose x and y are in metres or another unit, along its own axes"
         cure = "export Tracker's columns frame, pixelx and pixely, and call them frame, x and y"
@@ -92,9 +93,19 @@ def _read_ours(source: Source, last: int | None) -> Labels:
     check_rows(table, rows, source.meta, last)
     warn_of(table, rows)
     warn_of_alike(table.name, rows.ids)
-    has_other_flags = visibility.marking - {table.columns.get("visible")}  # which would overrule later edits
-    converted = first or across or down or table != whole or header == NAPARI or has_other_flags
-    return Labels(table.name, rows, roles_in(table), converted=bool(converted))
+    converted = bool(across or down or header == NAPARI or source.path.suffix.lower() in WORKBOOKS)
+    return Labels(table.name, rows, roles_in(table), converted, table, first)
+
+
+def own_cells(labels: Labels) -> dict[str, dict[int, dict[str, str]]]:
+    """The filled cells of the user's own columns in the rows of some labels, by id, frame and title."""
+    found: dict[str, dict[int, dict[str, str]]] = {}
+    if (table := labels.table) and (own := own_columns(table)):
+        rows, cells = labels.rows, dict(table.rows())
+        for track, t, line in zip(rows.track.tolist(), rows.t.tolist(), rows.line.tolist(), strict=True):
+            if filled := {table.header[column]: cells[line][column] for column in own if cells[line][column].strip()}:
+                found.setdefault(rows.ids[track], {})[t] = filled
+    return found
 
 
 def own_columns(table: Table) -> list[int]:

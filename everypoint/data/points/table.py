@@ -5,15 +5,16 @@ We use Python's ``csv`` and search for the header ourselves. pandas pads short r
 on short tables.
 """
 
+import codecs
 import csv
 import dataclasses
-import io
 import itertools
 import re
 import unicodedata
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import NamedTuple
 
 from everypoint.config.reading.text import decoded
 from everypoint.data.points.units import name_and_unit
@@ -25,6 +26,7 @@ SEPARATORS = ",;\t|"
 TITLE_LINES = 50  # among which the line with the column names must be
 MOST_MB = 200  # of a file, about five million rows
 _LINE = re.compile(r"[^\r\n]*(?:\r\n|\r|\n|$)")
+_BIG_ENDIAN = {codecs.BOM_UTF16_BE: "utf-16-be", codecs.BOM_UTF32_BE: "utf-32-be"}  # by byte order mark
 
 SOURCE_FRAME = "sourceframe"  # of tracks.csv, whose t counts the frames in use
 FRAME = (SOURCE_FRAME, "frame", "frames", "framenumber", "frameno", "frameindex", "frameid")
@@ -41,6 +43,13 @@ NAMES = {  # the columns that mean something, and the names under which people w
 }
 
 
+class Selection(NamedTuple):
+    """The rows that have this cell in a column, or an empty one."""
+
+    column: int
+    cell: str
+
+
 @dataclass(frozen=True)
 class Table:
     """A table of which only the header has been read. Line numbers count from 1, as editors do."""
@@ -54,7 +63,8 @@ class Table:
     _first: int = 1  # line number of the header
     _text: str = field(default="", repr=False)
     _below: int = 0  # where the rows start in the text
-    _only: tuple[int, str] | None = None
+    _byte_order_mark: bytes = b""  # if the text is big-endian, which the name of its encoding does not tell
+    selection: Selection | None = None  # of the rows that :meth:`rows` gives
 
     def rows(self, on_wrong: Callable[[int, str], None] | None = None) -> Iterator[tuple[int, list[str]]]:
         """Line number and cells of each row that is not blank, as many cells as the header has.
@@ -74,7 +84,7 @@ class Table:
                     if on_wrong is None or last - before > 1:  # an open quotation mark has swallowed other rows
                         raise self.wrong(self._first + last, *reason)
                     on_wrong(self._first + last, "; ".join(filter(None, reason)))
-                elif self._only is None or cells[self._only[0]].strip() in ("", self._only[1]):
+                elif self.selection is None or cells[self.selection.column].strip() in ("", self.selection.cell):
                     yield self._first + last, cells[:width]
         except csv.Error as error:
             why = f"{error}; is a quotation mark not closed?"
@@ -82,9 +92,18 @@ class Table:
         if last - before > 1:
             self._check_end(before)
 
+    def records(self) -> Iterator[tuple[int, list[str], str]]:
+        """The last line's number, the cells and the text of the header and of all that follows it, unchecked."""
+        yield self._first, list(self.header), self._text[len(self.above) : self._below]
+        lines, start = list(filter(None, self._lines())), 0
+        reader = csv.reader(lines, delimiter=self.separator, skipinitialspace=True)
+        for cells in reader:
+            yield self._first + reader.line_num, cells, "".join(lines[start : reader.line_num])
+            start = reader.line_num
+
     def only(self, column: int, text: str) -> Table:
         """The same table with only those rows whose cell in a column is this text or empty."""
-        return dataclasses.replace(self, _only=(column, text))
+        return dataclasses.replace(self, selection=Selection(column, text))
 
     def without_comments(self) -> Table:
         """The same table, in which the lines that start with ``#`` are blank."""
@@ -104,24 +123,13 @@ class Table:
 
     @classmethod
     def empty(cls, header: Sequence[str]) -> Table:
-        """A new table, which is written with commas in UTF-8."""
-        return cls("a new table", list(header), {name: k for k, name in enumerate(header)}, ",", "utf-8")
+        """A new table with commas in UTF-8. Its titles must need no quotes."""
+        columns, text = {name: k for k, name in enumerate(header)}, ",".join(header) + "\n"
+        return cls("a new table", list(header), columns, ",", "utf-8", _text=text, _below=len(text))
 
-    def with_columns(self, *names: str) -> tuple[Table, int]:
-        """The same table with these columns at its end unless it has them, and how many were added."""
-        added = [name for name in names if name not in self.columns]
-        columns = self.columns | {name: len(self.header) + k for k, name in enumerate(added)}
-        return dataclasses.replace(self, header=self.header + added, columns=columns), len(added)
-
-    def written(self, rows: Iterable[Sequence[str]]) -> bytes:
-        """The file with other rows; title, header, separator and encoding stay."""
-        text = io.StringIO()
-        text.write(self.above)
-        csv.writer(text, delimiter=self.separator, lineterminator="\n").writerows([self.header, *rows])
-        try:
-            return text.getvalue().encode(self.encoding)
-        except UnicodeEncodeError:
-            return text.getvalue().encode("utf-8-sig")  # with a mark, by which spreadsheets know it
+    def encoded(self, text: str) -> bytes:
+        """A text in the table's encoding and byte order; raises ``UnicodeEncodeError`` if that lacks a character."""
+        return self._byte_order_mark + text.encode(_BIG_ENDIAN.get(self._byte_order_mark, self.encoding))
 
     def wrong(self, line: int, why: str, cure: str = "") -> InputError:
         """The error about one line."""
@@ -137,7 +145,7 @@ class Sheet:
     def __init__(self, path: Path, text: str | None = None) -> None:
         self.path, self.name = path, shown(path.name)
         if text is not None:
-            self._text, self._encoding = text, "utf-8"
+            self._text, self._encoding, self._byte_order_mark = text, "utf-8", b""
             return
         if path.suffix.lower() in set(WORKBOOKS) - {".xls"}:  # ImageJ gives this ending to text
             cure = f"save it as 'CSV UTF-8' under the name {shown(path.stem)}.csv"
@@ -148,6 +156,7 @@ class Sheet:
             cure = "write a line t,x,y,id and a row for each point"
             raise InputError(f"{self.name} has no header", "it is empty", cure)
         self._text, self._encoding = decoded(data, self.name, InputError, "'CSV UTF-8'")
+        self._byte_order_mark = next(filter(data.startswith, _BIG_ENDIAN), b"")
 
     def lines(self) -> Iterator[str]:
         """Each line of the text, with its end."""
@@ -166,9 +175,8 @@ class Sheet:
                 except csv.Error:  # a cell too long to be a name
                     continue
                 columns = _columns(header, names)
-                yield Table(
-                    self.name, header, columns, separator, self._encoding, above, number, self._text, line.end()
-                )
+                place = above, number, self._text, line.end()
+                yield Table(self.name, header, columns, separator, self._encoding, *place, self._byte_order_mark)
 
     def find(self, names: Mapping[str, Sequence[str]], needed: Collection[str] = "txy") -> Table | None:
         """The table below the first line that has the needed columns, if there is one."""

@@ -20,14 +20,23 @@ class Status(IntEnum):
     ABSENT = 4  # occluded, and its position means nothing
 
 
-FLAGS = dict.fromkeys(("1", "true", "yes", "y", "wahr", "ja", "vrai", "oui"), True)
-FLAGS |= dict.fromkeys(("0", "false", "no", "n", "falsch", "nein", "faux", "non"), False)
+FLAG_PAIRS = (  # the words for yes and no
+    ("1", "0"),
+    ("true", "false"),
+    ("yes", "no"),
+    ("y", "n"),
+    ("wahr", "falsch"),
+    ("ja", "nein"),
+    ("vrai", "faux"),
+    ("oui", "non"),
+)
+FLAGS = {word: word == pair[0] for pair in FLAG_PAIRS for word in pair}
 _WORDS = {  # for each status, the words that affirm it and those that deny it
     Status.UNLABELLED: ("unsure ignore", "valid"),
     Status.OCCLUDED: ("occluded occlusion hidden", "visible visibility"),
     Status.ABSENT: ("absent outside lost missing", "present found"),
 }
-_MEANINGS = {  # for each word, the status that it is about, and whether it affirms it
+MEANINGS = {  # for each word, the status that it is about, and whether it affirms it
     prefix + word: (status, (words is sides[0]) == (not prefix))
     for status, sides in _WORDS.items()
     for words in sides
@@ -52,15 +61,14 @@ class Visibility:
 
     def __init__(self, table: Table, *, detector: bool = False) -> None:
         self._table, self._detector = table, detector
-        self._names = names = dict(enumerate(map(_bare, table.header)))
-        read = {*_MEANINGS, "status", *(() if detector else ("confidence", "likelihood"))}
+        self._names = names = dict(enumerate(map(bare, table.header)))
+        read = {*MEANINGS, "status", *(() if detector else ("confidence", "likelihood"))}
         self.columns = [k for k, name in names.items() if name in read]
         self.marking: set[int] = set()  # the columns that have marked a row so far
 
     def of(self, cells: list[str], line: int) -> Status:
-        """The status of a row. An empty cell marks nothing."""
-        texts = {k: text for k in self.columns if (text := cells[k].strip().lower()) not in MISSING}
-        found = {k: self._status(k, text, line) for k, text in texts.items()}
+        """The status of a row."""
+        found = {k: self.of_cell(k, cells[k], line) for k in self.columns}
         self.marking.update(k for k, status in found.items() if status)
         return max(found.values(), default=Status.VISIBLE)
 
@@ -68,39 +76,42 @@ class Visibility:
         """Name the columns that the user may have meant otherwise. Call it after the last row."""
         for k, name in self._names.items():
             column = self._table.name, shown(self._table.header[k].strip())[:40]
-            if k in self.marking and _MEANINGS.get(name, (None,))[0] != Status.OCCLUDED:
+            if k in self.marking and MEANINGS.get(name, (None,))[0] != Status.OCCLUDED:
                 log.warning("%s: rows that the column %r marks are no labels; rename it to keep them", *column)
             elif k not in self.columns and _UNREAD.search(name) and not self._detector:
                 log.warning("%s: the column %r is ignored; to mark rows, call it occluded or confidence", *column)
 
-    def _status(self, column: int, text: str, line: int) -> Status:
+    def of_cell(self, column: int, cell: str, line: int) -> Status:
         """The status that one cell gives its row: by a word such as ``hidden``, by a flag, or by a confidence.
 
         The column ``status`` may also have the user's own words, such as ``grooming``, which mark nothing.
+        Neither does an empty cell.
         """
-        name, word = self._names[column], _bare(text)
-        if word in _MEANINGS and (name == "status" or name in _MEANINGS):
-            status, affirms = _MEANINGS[word]
+        if (text := cell.strip().lower()) in MISSING:
+            return Status.VISIBLE
+        name, word = self._names[column], bare(text)
+        if word in MEANINGS and (name == "status" or name in MEANINGS):
+            status, affirms = MEANINGS[word]
             return status if affirms else Status.VISIBLE
         if name == "status":
             if _UNREAD.search(word) or _SYNONYM.fullmatch(word):
                 raise self._unclear(column, text, line, "visible, occluded, absent or unsure")
             return Status.VISIBLE
         value = Numbers().read(text.removesuffix("%"), line) / (100 if text.endswith("%") else 1)
-        if name in _MEANINGS:
-            status, affirms = _MEANINGS[name]
+        if name in MEANINGS:
+            status, affirms = MEANINGS[name]
             value = FLAGS.get(text, 1 if affirms and text == "x" else value)
             if value in (0, 1) or (self._detector and 0 < value < 1):
                 return status if (value >= 0.5) == affirms else Status.VISIBLE
         elif 0 <= value <= 1:
             return Status.UNLABELLED if value < DOUBTFUL else Status.VISIBLE
-        raise self._unclear(column, text, line, "1 or 0" if name in _MEANINGS else "from 0 to 1")
+        raise self._unclear(column, text, line, "1 or 0" if name in MEANINGS else "from 0 to 1")
 
     def _unclear(self, column: int, text: str, line: int, right: str) -> InputError:
         why = f"{shown(self._table.header[column].strip())[:40]} is {shown(text)[:40]!r}, but it must be {right}"
         return self._table.wrong(line, why, "rename the column if it does not tell whether the point is visible")
 
 
-def _bare(name: str) -> str:
+def bare(name: str) -> str:
     """The letters of a name, without a leading "is" and without an explanation in brackets."""
     return re.sub(r"[(\[].*|[\W_]", "", name[:200].casefold()).removeprefix("is")

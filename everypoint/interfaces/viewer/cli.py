@@ -58,17 +58,18 @@ def run(arguments: argparse.Namespace) -> None:
     """Serve the page until Ctrl-C. Raises :class:`everypoint.errors.EverypointError`."""
     import everypoint.pipeline.jobs.startup  # noqa: F401
     from everypoint.interfaces.viewer.meant import has_videos
+    from everypoint.interfaces.viewer.stored_meta import has_results
     from everypoint.interfaces.viewer.videos import find_videos, joined_video, with_preset, with_untracked
-    from everypoint.pipeline.clip.runs import is_results
 
     frames = shown_frames(arguments)
-    videos = [joined_video(arguments.join, frames)] if arguments.join else find_videos(_path(arguments), frames)
-    if videos[0].results and has_videos(arguments.path) and not is_results(arguments.path):
+    path = None if arguments.join else _path(arguments)
+    videos = find_videos(path, frames) if path else [joined_video(arguments.join, frames)]
+    if videos[0].results and has_videos(arguments.path) and not has_results(arguments.path):
         videos = with_untracked(videos, arguments.path)
     if arguments.preset:
         videos = with_preset(videos, arguments.preset)
     title = f"{len(videos)} video{'s' if len(videos) > 1 else ''}"
-    serve(title, lambda token, ticket: _application(videos, token, ticket, arguments.cache), _end, arguments)
+    serve(title, lambda token, ticket: _application(videos, path, token, ticket, arguments.cache), _end, arguments)
 
 
 def _path(arguments: argparse.Namespace) -> Path:
@@ -87,12 +88,15 @@ def _path(arguments: argparse.Namespace) -> Path:
     return unpack_clip(path, arguments.clip, Path(folder.name))
 
 
-def _application(videos: Sequence[Video], token: str, ticket: str, gigabytes: float | None) -> Starlette:
+def _application(
+    videos: Sequence[Video], path: Path | None, token: str, ticket: str, gigabytes: float | None
+) -> Starlette:
     from everypoint.interfaces.viewer.kept import GIGABYTES
     from everypoint.interfaces.viewer.opened import Opened
     from everypoint.interfaces.viewer.server import make_server
 
-    return make_server(videos, token, ticket, lambda of: Opened(of, GIGABYTES if gigabytes is None else gigabytes))
+    limit = GIGABYTES if gigabytes is None else gigabytes
+    return make_server(videos, token, ticket, lambda video: Opened(video, limit), path)
 
 
 def _end(*_: object) -> None:

@@ -12,9 +12,9 @@ CONFIG = "workflow_config.yaml"
 
 
 def save_folder(video: Video) -> Path | None:
-    """The folder in which a video's work is saved; None if it cannot be saved."""
+    """The folder in which a video's work is saved, without links; None if it cannot be saved."""
     entry = video.own_entry
-    return Path(os.path.abspath(queries_file(entry))).parent if entry and entry.kind != "tapvid" else None
+    return queries_file(entry).parent.resolve() if entry and entry.kind != "tapvid" else None
 
 
 def saves_outside(video: Video) -> bool:
@@ -23,5 +23,5 @@ def saves_outside(video: Video) -> bool:
         return False
     run = Path(os.path.abspath(video.results)).parent
     project = next((above for above in run.parents if os.path.isfile(above / CONFIG)), run.parent)
-    is_inside = folder.is_relative_to(project) or folder.resolve().is_relative_to(project.resolve())
+    is_inside = folder.is_relative_to(project.resolve())
     return not is_inside or not left_behind(run).isdisjoint((video.name, parent_of(video.name)))

@@ -10,7 +10,8 @@ from starlette.exceptions import HTTPException
 from everypoint.applications.propagate.layers import rgba_of
 from everypoint.data.video.masks import encoded
 from everypoint.errors import InputError
-from everypoint.interfaces.viewer.document.items import Change, Item, points_data
+from everypoint.interfaces.viewer.beside import carried_data
+from everypoint.interfaces.viewer.document.items import Change, Item, SentPoint, points_data
 from everypoint.interfaces.viewer.document.paint_folder import layer_of
 from everypoint.interfaces.viewer.opened import Opened
 from everypoint.interfaces.viewer.run_results import tracked_points
@@ -38,6 +39,12 @@ class SentEdit(BaseModel):
     outside: bool = False  # the user has agreed to save outside the opened project
 
 
+class SentPoints(BaseModel, defer_build=True):
+    """Points with their labels in all frames of the source."""
+
+    points: list[SentPoint]
+
+
 class SentExport(BaseModel, defer_build=True):
     """The objects or layers that a tab shows; null: all."""
 
@@ -50,12 +57,12 @@ class SentExport(BaseModel, defer_build=True):
 
 
 def opening(asked: Asked) -> Any:
-    """What a tab starts with: its last view, the points that presets have tracked, and unsaved work in other frames."""
+    """What a tab starts with: its last view, the points that presets have tracked, and what concerns other frames."""
     video = asked.video
     keys = video.work.document.of_kind("point")
     made = points_data([point for point in tracked_points(video.video) if f"point:{point.id}" in keys])
-    elsewhere = video.work.unsaved_elsewhere()
-    return {"made": made, "kept": video.kept.page, "export": video.kept.last_export, "elsewhere": elsewhere}
+    other_frames = {"elsewhere": video.work.unsaved_elsewhere(), "length": video.source_length()}
+    return {"made": made, "kept": video.kept.page, "export": video.kept.last_export} | other_frames
 
 
 def exchange(asked: Asked) -> Any:
@@ -69,9 +76,14 @@ def exchange(asked: Asked) -> Any:
     save = functools.partial(video.save, outside=sent.outside)
     commands: dict[str, Callable[[], Any]] = {"undo": document.undo, "redo": document.redo, "save": save}
     saved = commands[sent.command]() if sent.command else None
-    state = document.state(sent.since) | {"saved": saved, "unseen": video.work.points.unseen}
-    state |= {"cuts": video.tracks.cuts, "missing": video.work.missing_files()}
+    state = document.state(sent.since) | {"saved": saved, "outdated": not video.snapshot.is_current()}
+    state |= {"cuts": video.tracks.cuts, "files": video.work.file_notices()}
     return state | {"objects": video.objects.state(), "paint": video.paint.state(), "tasks": video.tasks.state()}
+
+
+def carried(asked: Asked) -> Any:
+    """Where points are in the frames in use, if they have visible labels only in others."""
+    return carried_data(asked.video, [point.marked() for point in SentPoints.model_validate_json(asked.body).points])
 
 
 def uncertain(asked: Asked) -> Any:
@@ -167,6 +179,7 @@ def export_paint(asked: Asked, *, images: bool = False) -> tuple[str, BinaryIO]:
 ROUTES: list[tuple[str, str, Callable[[Asked], Any]]] = [  # bytes are a PNG, a tuple is a download, all else is JSON
     ("GET", "/opening", opening),
     ("POST", "/document", exchange),
+    ("POST", "/carried", carried),
     ("POST", "/uncertain", uncertain),
     ("POST", "/tasks/{number:int}/stop", stop),
     ("POST", "/objects/look/{t:int}", look),

@@ -5,10 +5,11 @@ from pathlib import Path
 
 import numpy as np
 
-from everypoint.base.artifacts.video import VideoMeta, load_frames, load_meta, stored_with_meta
+from everypoint.base.artifacts.video import VideoMeta, load_frames, stored_with_meta
 from everypoint.data.video.frame_cache import FrameCache
 from everypoint.data.video.sources.discover import Entry
-from everypoint.errors import ArtifactError, InputError
+from everypoint.errors import ArtifactError, EverypointError, InputError
+from everypoint.interfaces.viewer.stored_meta import meta_of
 from everypoint.interfaces.viewer.videos import Video
 from everypoint.pipeline.clip.runs import moved_source
 
@@ -34,11 +35,8 @@ def picture_of(frames: FrameCache, t: int) -> np.ndarray:
 def open_frames(video: Video) -> FrameCache:
     """The frames of a video; raises :class:`everypoint.errors.EverypointError` if it cannot be read."""
     if video.results is not None:
-        folder = video.results / "frames"
-        if (stored := stored_frames(folder)) is not None:
-            frames = FrameCache(load_meta(folder), None, stored)
-        else:
-            frames = _streamed(video, load_meta(folder))
+        meta, stored = meta_of(video.results), stored_frames(video.results / "frames")
+        frames = _streamed(video, meta) if stored is None else FrameCache(meta, None, stored)
         if frames.meta.assumed_rate is None:  # of an earlier release
             from everypoint.data.video.calibration import completed
 
@@ -49,6 +47,19 @@ def open_frames(video: Video) -> FrameCache:
     from everypoint.data.video.reader import Reader
 
     return Reader(video.entry, video.frames)
+
+
+def length_of(video: Video, meta: VideoMeta) -> int:
+    """The number of frames in a video's source. Without the source, it ends with the frames in use."""
+    least = meta.used_range[-1] + 1
+    is_to_the_end = video.results is None and video.frames.max_frames is None and meta.stride == 1
+    if video.entry is None or is_to_the_end:
+        return least
+    from everypoint.data.video.frame_names import FrameNames
+
+    with contextlib.suppress(EverypointError, OSError):
+        return max(least, FrameNames(video.entry).count)
+    return least
 
 
 def stored_frames(folder: Path) -> np.ndarray | None:

@@ -9,7 +9,8 @@ from everypoint.data.video.sources.beside import SLEAP
 from everypoint.data.video.sources.recorded import SOURCES
 from everypoint.dataset.layout import ASSIGNMENT, MADE, is_dataset
 from everypoint.errors import InputError, some
-from everypoint.pipeline.clip.runs import META, is_results
+from everypoint.interfaces.viewer.stored_meta import has_results
+from everypoint.interfaces.viewer.videos import results_in
 
 OF_A_RUN = {*MADE, SOURCES, ASSIGNMENT, "report.html", "report", "metrics.csv", "run-options.json", "config.yaml"}
 
@@ -21,13 +22,13 @@ def results_meant(path: Path, *, of_project: bool = True) -> Path | None:
 
     Raises :class:`InputError` for a project with several folders of results.
     """
-    if not path.exists() or is_results(path) or _is_run(path) or path.suffix.lower() == SLEAP:
+    if not path.exists() or has_results(path) or _is_run(path) or path.suffix.lower() == SLEAP:
         return None
     if has_videos(path):
         return _run_beside_videos(path) if of_project else None
     path = Path(os.path.abspath(path))
     for inner in (path, *path.parents):
-        if is_results(inner.parent) or (inner.name in OF_A_RUN and _is_run(inner.parent)):
+        if has_results(inner.parent) or (inner.name in OF_A_RUN and _is_run(inner.parent)):
             return inner.parent
     project = path.parent if path.name == "workflow_config.yaml" else path
     runs = sorted(filter(_is_run, project.glob("*/"))) if of_project else []
@@ -46,7 +47,7 @@ def has_videos(path: Path) -> bool:
 def _run_beside_videos(project: Path) -> Path | None:
     """The folder ``results`` or the only run in a folder of videos, if it has finished any. A warning names others."""
     runs = sorted(filter(_is_run, project.glob("*/")))
-    finished = [run for run in runs if any(run.glob(f"*/{META}"))]
+    finished = [run for run in runs if results_in(run)]
     chosen = [run for run in finished if run.name == "results"] or finished
     if len(chosen) == 1:
         return chosen[0]

@@ -14,7 +14,6 @@ from everypoint.base.track_arrays import TracksWithError
 from everypoint.data.points.queries_csv import Place, arrays_of
 from everypoint.errors import InputError
 from everypoint.interfaces.viewer.tracking.board import Board, key_of
-from everypoint.interfaces.viewer.videos import Video
 from everypoint.trackers.preview import Rank, rated_of
 
 if TYPE_CHECKING:
@@ -23,13 +22,6 @@ if TYPE_CHECKING:
     from everypoint.pipeline.clip.footage import Footage
 
 CELL, RAY_CELL = 2, 8  # px of the working frames per dense track; a ray costs far more than a look-up
-
-
-def models_of(video: Video) -> dict[str, Path]:
-    """The model files of a video, by preset."""
-    return (
-        {path.parent.name: path for path in sorted(video.results.glob("optimize/*/model.pt"))} if video.results else {}
-    )
 
 
 class Answering:

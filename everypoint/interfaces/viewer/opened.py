@@ -22,11 +22,11 @@ from everypoint.data.video.sidecars import read_mask
 from everypoint.errors import EverypointError, InputError
 from everypoint.interfaces.viewer.destination import save_folder, saves_outside
 from everypoint.interfaces.viewer.document.items import Marked, point_of
-from everypoint.interfaces.viewer.frames import open_frames, open_originals, picture_of
+from everypoint.interfaces.viewer.frames import length_of, open_frames, open_originals, picture_of
 from everypoint.interfaces.viewer.kept import GIGABYTES, Kept, identity
-from everypoint.interfaces.viewer.models import models_of
 from everypoint.interfaces.viewer.run_results import RunResults, stored_objects
 from everypoint.interfaces.viewer.scan import Scan
+from everypoint.interfaces.viewer.snapshot import Snapshot
 from everypoint.interfaces.viewer.source import SourceWatch, notice_of, problems_of, verified
 from everypoint.interfaces.viewer.tasks import Tasks
 from everypoint.interfaces.viewer.tools.objects import ObjectTool
@@ -68,10 +68,16 @@ class Opened:
         video: to open.
         gigabytes: of all videos that are kept in the cache folder.
         start: starts the exact tracker.
+
+    Attributes:
+        snapshot: of the results that it shows.
+        earlier_work: the work on the results that these have replaced, if they were open.
     """
 
     def __init__(self, video: Video, gigabytes: float = GIGABYTES, start: Start = in_a_process) -> None:
         self._gigabytes, self._start = gigabytes, start
+        self.snapshot = Snapshot(video.results)
+        self.earlier_work: Work | None = None
         self._opening = ThreadPoolExecutor(1, thread_name_prefix=video.name)
         self._watch = SourceWatch(video)
         self._verifying = self._opening.submit(verified, video, cache=gigabytes > 0)
@@ -104,6 +110,10 @@ class Opened:
     def meta(self) -> VideoMeta:
         """Describes the frames."""
         return self.frames.meta
+
+    def source_length(self) -> int:
+        """The number of frames in the whole source, of which only a range may be in use."""
+        return length_of(self.video, self.meta)
 
     @property
     def footage(self) -> Footage:
@@ -142,7 +152,7 @@ class Opened:
         """What the page needs to know besides frames and tracks."""
         meta = self.meta
         entry, folder = self.video.own_entry, save_folder(self.video)
-        models = [name for name in models_of(self.video) if name in self.run.presets]
+        models = [name for name in self.run.models if name in self.run.presets]
         return {
             "frames": meta.frames,
             "start": meta.start,
@@ -198,9 +208,9 @@ class Opened:
     @functools.cached_property
     def config(self) -> Config:
         """The options in force, which do not wait for the scan."""
-        from everypoint.pipeline.clip.opening import options_in_force
+        from everypoint.pipeline.clip.opening import options_in_force, options_of_run
 
-        return options_in_force(self.video.results)
+        return options_of_run(self.video.results) if self.video.results else options_in_force(None)
 
     @_Once
     def kept(self) -> Kept:
@@ -209,7 +219,9 @@ class Opened:
         unset = {name for name in ("clock", "channel", "plane") if getattr(frames, name) in ("auto", None)}
         options = frames.model_dump_json(exclude=unset)
         source = [*(part for path in paths for part in identity(Path(path))), options]
-        files = [self.video.results / META] if self.video.results else paths  # that describes the content of the frames
+        files = (
+            list(self.video.results.glob(META)) if self.video.results else paths
+        )  # that describes the frames' content
         return Kept(
             source,
             self._gigabytes,
@@ -221,12 +233,12 @@ class Opened:
     @_Once
     def run(self) -> RunResults:
         """What the workflow has made."""
-        return RunResults(self.video, self.meta)
+        return RunResults(self.video, self.meta, self.snapshot)
 
     @_Once
     def work(self) -> Work:
         """What people have made: the document, and its files."""
-        return Work(self.video, self.meta, self.kept)
+        return Work(self.video, self.meta, self.kept, self.earlier_work)
 
     @_Once
     def tracks(self) -> PointTracks:
@@ -235,8 +247,9 @@ class Opened:
             self.video,
             self.frames,
             scan=self._scan,
+            run=self.run,
             config=lambda: self.config,
-            points=self._points,
+            points=lambda: self._points().values(),
             kept=self.kept,
             objects=self.objects,
             start=self._start,
@@ -255,6 +268,7 @@ class Opened:
             self.video,
             self.meta,
             work=self.work,
+            models=self.run.models,
             tasks=self.tasks,
             footage=self._scan.result,
             kept=self.kept,
@@ -280,5 +294,5 @@ class Opened:
             self.kept.write(lambda: self.tracks.keep_saved(self._points()))
         return names
 
-    def _points(self) -> list[Marked]:
-        return list(map(point_of, self.work.document.of_kind("point").values()))
+    def _points(self) -> dict[str, Marked]:
+        return {key: point_of(item) for key, item in self.work.document.of_kind("point").items()}

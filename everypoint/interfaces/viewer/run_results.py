@@ -4,50 +4,69 @@ import contextlib
 import functools
 import logging
 import zipfile
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 
 from everypoint.base.artifacts import atomic
-from everypoint.base.artifacts.points import Role, queries_in, roles_in
+from everypoint.base.artifacts.points import NO_RANGE, Corrections, Role, queries_in, roles_in
 from everypoint.base.artifacts.stored_tracks import Tracks, load_tracks
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.base.track_arrays import has_position
 from everypoint.data.marks.mark import Mark
 from everypoint.data.marks.saving import marks_file
+from everypoint.data.points.queries_csv import Place
 from everypoint.data.video.paths import shown
 from everypoint.data.video.sidecars import read_annotations
 from everypoint.errors import ArtifactError, InputError
 from everypoint.interfaces.viewer.deleted import is_missing
-from everypoint.interfaces.viewer.document.files import points_of
 from everypoint.interfaces.viewer.document.items import Marked
+from everypoint.interfaces.viewer.expected import expected_files
+from everypoint.interfaces.viewer.snapshot import Snapshot
 from everypoint.interfaces.viewer.videos import Video
+from everypoint.pipeline.clip.runs import META
 
 logger = logging.getLogger(__name__)
 
 SAME = 0.5  # px: a query this near to an annotated point belongs to that point's track
+EFFECTS = {  # of losing a file, by its name
+    "tracks.npz": "{preset} is not shown",
+    "model.pt": "{tracker} tracks your clicks in the panel of {preset}",
+    "pseudo_depth.npy": "only a model can show its depth",
+    "metrics.json": "{preset} has no score",
+    "queries.npz": "the run's tracks are not linked to your points",
+    "annotations.npz": "the run's ground truth is not shown",
+    "objects.json": "only objects whose marks are beside the video are shown",
+}
+OF_SHOWN_PRESETS = ("model.pt", "pseudo_depth.npy", "metrics.json")
 
 
 class RunResults:
     """The workflow's results for one video, which may have none."""
 
-    def __init__(self, video: Video, meta: VideoMeta) -> None:
+    def __init__(self, video: Video, meta: VideoMeta, snapshot: Snapshot) -> None:
         self.video = video
         self.meta = meta
-        self._problems: dict[Path, str] = {}
+        self._snapshot = snapshot
+        self._unusable: set[Path] = set()  # files that are missing or damaged
 
     @functools.cached_property
     def presets(self) -> dict[str, Path]:
         """The presets with results that can be opened, and their tracks."""
-        folder, found = self.video.results, {}
-        for path in (inner / "tracks.npz" for inner in sorted(folder.glob("tracks/[!.]*/"))) if folder else ():
-            if zipfile.is_zipfile(path):
-                found[path.parent.name] = path
-            elif path.exists() or path.with_suffix(".csv").exists():  # otherwise it has not finished yet
-                self._note(path, f"{path.parent.name} is not shown")
-        return found
+        return self._archives("tracks/[!.]*/tracks.npz")
+
+    @functools.cached_property
+    def models(self) -> dict[str, Path]:
+        """The files of the motion models that can be opened, by preset."""
+        return self._archives("optimize/[!.]*/model.pt")
+
+    def _archives(self, pattern: str) -> dict[str, Path]:
+        """The zip archives that match a pattern, by preset, without those that have lost their end."""
+        paths = sorted(self.video.results.glob(pattern)) if self.video.results else []
+        self._unusable.update(path for path in paths if not zipfile.is_zipfile(path))
+        return {path.parent.name: path for path in paths if path not in self._unusable}
 
     @functools.cached_property
     def depths(self) -> dict[str, np.ndarray]:
@@ -55,43 +74,70 @@ class RunResults:
         found = {}
         for preset in self.presets:
             if (path := self._file("pseudo_depth", preset, "pseudo_depth.npy")).exists():
-                with self._reading(path, "only a model can show its depth"):
+                with self._reading(path):
                     if len(depth := atomic.load_npy(path, mmap=True)) == self.meta.frames:
                         found[preset] = depth
         return found
 
     def problems(self) -> list[str]:
         """A sentence for each file that is missing or damaged."""
+        if (results := self.video.results) is None:
+            return []
+        expected = expected_files(results) | {self._file("optimize", preset, "model.pt") for preset in self.depths}
+        self._unusable.update(path for path in expected if not path.exists())
         for preset in self.presets:
             self.score(preset)
-            model = self._file("optimize", preset, "model.pt")
-            if not model.exists() and (preset in self.depths or model.with_name("train.jsonl").exists()):
-                self._note(model, f"{self.video.preset} tracks your clicks in the panel of {preset}")
-        _ = self.truth, self.depths
-        if self.video.results and (queries := self._file("queries", "queries.npz")).exists():
-            with self._reading(queries, "the run's tracks are not linked to your points"):
+        _ = self.truth, self.models
+        if (queries := self._file("queries", "queries.npz")).exists():
+            with self._reading(queries):
                 atomic.load_npz(queries)
-        return list(self._problems.values())
+        effects = {path: self._effect(path) for path in sorted(self._unusable)} | self._lost_objects()
+        return [self._sentence(path, effect) for path, effect in effects.items() if effect]
+
+    def _effect(self, path: Path) -> str:
+        """What the page lacks without a file; empty if it concerns a preset that is not shown anyway."""
+        preset = path.parent.name
+        if path.name in OF_SHOWN_PRESETS and preset not in self.presets:
+            return ""
+        return EFFECTS[path.name].format(preset=preset, tracker=self.video.preset)
+
+    def _lost_objects(self) -> dict[Path, str]:
+        """The effect of each unusable file of masks, if these cannot be computed again."""
+        rows = _objects_of(self.video).get("objects", ()) if stored_objects(self.video) else ()
+        files = {self._file("objects", "stored", row["file"]): row["name"] for row in rows}
+        return {path: f"the object {name} is not shown" for path, name in files.items() if not zipfile.is_zipfile(path)}
+
+    def _sentence(self, path: Path, effect: str) -> str:
+        name = shown(path.relative_to(self._file()).as_posix())
+        return f"{name} is {'damaged' if path.exists() else 'missing'}, so {shown(effect)}."
 
     def _file(self, *parts: str) -> Path:
         return Path(self.video.results or "", *parts)
 
-    def _note(self, path: Path, effect: str) -> None:
-        name = shown(path.relative_to(self._file()).as_posix())
-        self._problems[path] = f"{name} is {'damaged' if path.exists() else 'missing'}, so {shown(effect)}."
-
     @contextlib.contextmanager
-    def _reading(self, path: Path, effect: str) -> Iterator[None]:
+    def _reading(self, path: Path) -> Iterator[None]:
         """Note a file that cannot be read as a problem, instead of failing."""
         try:
             yield
         except ArtifactError:
-            self._note(path, effect)
+            self._unusable.add(path)
+
+    def check_frames(self) -> None:
+        """Raise :class:`OutdatedError` if a run has replaced the frames."""
+        self._snapshot.check(self._file(META))
+
+    def model(self, preset: str) -> Path:
+        """The file of a preset's motion model; raises :class:`InputError` if there is none, or another by now."""
+        if preset not in self.models:
+            raise InputError(f"{self.video.name} has no model of {preset}", cure="click the point again")
+        self._snapshot.check(self.models[preset])
+        return self.models[preset]
 
     def tracks(self, preset: str) -> Tracks:
         """The tracks that the workflow has made with a preset."""
         if preset not in self.presets:
             raise InputError(f"{self.video.name} has no results of {preset}")
+        self._snapshot.check(self.presets[preset])
         return load_tracks(self.presets[preset])
 
     @functools.cached_property
@@ -100,7 +146,7 @@ class RunResults:
         stored = self.video.results and self.video.results / "queries" / "annotations.npz"
         if stored and stored.is_file():
             points = occluded = np.zeros(0)
-            with self._reading(stored, "there is no ground truth"):
+            with self._reading(stored):
                 data = atomic.load_npz(stored)
                 points, occluded = data["points"], data["occluded"]
         elif self.video.entry:
@@ -137,7 +183,7 @@ class RunResults:
     def score(self, preset: str) -> float | None:
         """The average Jaccard of a preset, 0..1; None without ground truth."""
         if (path := self._file("evaluate", preset, "metrics.json")).is_file():
-            with self._reading(path, f"{preset} has no score"):
+            with self._reading(path):
                 modes = atomic.read_json(path).get("modes") or {}
                 return next((scores.get("average_jaccard") for scores in modes.values()), None)
         return None
@@ -157,6 +203,15 @@ def tracked_points(video: Video, *, only_labelled: bool = False) -> list[Marked]
         return []
     roles, points = roles_in(data), zip(points_of(*queries_in(data)), data["query_sets"], strict=True)
     return [one._replace(role=roles.get(one.id, Role())) for one, kind in points if kind == "csv" or not only_labelled]
+
+
+def points_of(queries: np.ndarray, ids: Iterable[str], corrections: Corrections) -> list[Marked]:
+    """Queries [N, 3] with their corrections, as points."""
+    found = [Marked(str(name), [Place(int(t), x, y)]) for name, (t, x, y) in zip(ids, queries.tolist(), strict=True)]
+    parts = *corrections[:3], corrections.ranges()
+    for column, (t, x, y), visible, until in zip(*(part.tolist() for part in parts), strict=True):
+        found[column].places.append(Place(int(t), x, y, visible, None if until == NO_RANGE else until))
+    return found
 
 
 def segmented_marks(video: Video) -> list[Mark]:

@@ -6,9 +6,10 @@ from concurrent.futures import CancelledError, Future
 from dataclasses import replace
 from typing import TYPE_CHECKING, cast
 
-from everypoint.base.artifacts.video import VideoMeta, load_meta
+from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.video.frame_cache import FrameCache
 from everypoint.data.video.sources.discover import Entry
+from everypoint.interfaces.viewer.stored_meta import meta_of
 from everypoint.interfaces.viewer.tasks import Tasks, wait_for
 from everypoint.interfaces.viewer.videos import Video
 
@@ -24,7 +25,7 @@ def footage_of(video: Video, frames: FrameCache, meta: VideoMeta | None = None) 
     from everypoint.pipeline.clip.opening import of_results
 
     if video.results:
-        return of_results(video.results, frames, load_meta(video.results / "frames"), video.entry)
+        return of_results(video.results, frames, meta_of(video.results), video.entry)
     return Footage(frames, meta or frames.meta, video.entry, resized=video.frames.resize is not None)
 
 

@@ -12,6 +12,7 @@ from everypoint.applications.report.player import packed, track_data
 from everypoint.base.artifacts.stored_tracks import Tracks
 from everypoint.base.track_arrays import TracksWithError
 from everypoint.config.applications.exports import DERIVED, FORMATS
+from everypoint.errors import EverypointError
 from everypoint.interfaces.viewer.document.files import checked_measure
 from everypoint.interfaces.viewer.document.items import SentPoint
 from everypoint.interfaces.viewer.opened import Opened
@@ -90,15 +91,13 @@ class SentFollow(SentRange):
 def news_data(video: Opened, asked: SentFollow) -> dict[str, Any]:
     """What is new of the points that the page asks for, as soon as there is anything."""
     fresh = [point for point in asked.points if point.model and not point.have]  # a model answers once, for all frames
-    answered = video.tracks.by_models([point.marked() for point in fresh])
-    answers = {(fresh[n].id, fresh[n].model): rows for n, rows in answered.items()}  # a point may ask several
+    answers, failures = _by_models(video, fresh)
     exact = [(point.marked(), point.have) for point in asked.points if not point.model]
     look, within = min(asked.t, video.meta.frames - 1), asked.frames(video.meta.frames)
     followed = iter(video.tracks.news(exact, look, within, 0 if fresh else WAIT))
-    found = [
-        _of_model(answers.get((point.id, point.model))) if point.model else next(followed) for point in asked.points
-    ]
-    new = [(point, news) for point, news in zip(asked.points, found, strict=True) if news.pieces or news.final]
+    points = [point for point in asked.points if point.model not in failures]
+    found = [_of_model(answers.get((point.id, point.model))) if point.model else next(followed) for point in points]
+    new = [(point, news) for point, news in zip(points, found, strict=True) if news.pieces or news.final]
     queries = np.array([(of.t, of.x, of.y) for point, _ in new for of in point.places[:1]], np.float32).reshape(-1, 3)
     return {
         "points": [
@@ -113,11 +112,24 @@ def news_data(video: Opened, asked: SentFollow) -> dict[str, Any]:
             | ({"model": point.model} if point.model else {})
             for (point, news), truth in zip(new, video.run.annotated(queries), strict=True)
         ],
+        "failures": failures,
         "error": video.tracks.followed.error or None,
         "percent": video.tracks.followed.percent,
         "prepared": video.tracks.followed.prepared,
         "done": all(news.final for news in found),
     }
+
+
+def _by_models(video: Opened, points: list[SentAsked]) -> tuple[dict[tuple[str, str], TracksWithError], dict[str, str]]:
+    """The tracks of points by their id and model, and why some models cannot answer. Those hold up no other."""
+    answers, failures = {}, {}
+    for model in {point.model for point in points}:
+        own = [point.marked() for point in points if point.model == model]
+        try:
+            answers |= {(own[n].id, model): rows for n, rows in video.tracks.by_models(own).items()}
+        except EverypointError as error:
+            failures[model] = str(error)
+    return answers, failures
 
 
 def _of_model(rows: TracksWithError | None) -> News:

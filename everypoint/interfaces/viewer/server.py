@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import functools
 import json
-import threading
+import re
 import urllib.parse
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from concurrent.futures import CancelledError
@@ -38,8 +38,9 @@ from everypoint.config.applications.exports import DERIVED, FORMATS, PROGRAMS, S
 from everypoint.data.points.table import MOST_MB
 from everypoint.data.video.paths import shown
 from everypoint.errors import EverypointError, InputError
-from everypoint.interfaces.viewer.beside import carried_data, opened_data
+from everypoint.interfaces.viewer.beside import opened_data
 from everypoint.interfaces.viewer.editing import ROUTES, Asked
+from everypoint.interfaces.viewer.open_videos import OpenVideos
 from everypoint.interfaces.viewer.opened import Opened
 from everypoint.interfaces.viewer.python_code import shown_as_python
 from everypoint.interfaces.viewer.sent import (
@@ -50,11 +51,11 @@ from everypoint.interfaces.viewer.sent import (
     news_data,
     tracks_data,
 )
+from everypoint.interfaces.viewer.snapshot import OutdatedError
 from everypoint.interfaces.viewer.take_away import stmaps, taken
 from everypoint.interfaces.viewer.tools.study import study_data
 from everypoint.interfaces.viewer.tracking.colours import Colours
 from everypoint.interfaces.viewer.videos import Video
-from everypoint.interfaces.viewer.work import Work
 
 PAGE = Path(__file__).with_name("page")
 PLAYER = PAGE.parents[2] / "applications" / "report" / "templates" / "player.js"  # which the report uses, too
@@ -62,7 +63,6 @@ FILES = {path.name: path for path in (*PAGE.iterdir(), PLAYER)}
 TYPES = {".html": "text/html", ".css": "text/css", ".js": "text/javascript"}
 HOSTS = ("127.0.0.1", "localhost")  # a page of another name that leads here is not ours
 MOST_KEPT = 2**25  # bytes of the page's state
-KEPT = 3  # videos held open; each takes some hundred megabytes
 HEADERS = {
     "Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "
     "img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
@@ -73,16 +73,20 @@ KEEP = {"Cache-Control": "private, max-age=86400"}  # the next start has other a
 
 
 def make_server(
-    videos: Sequence[Video], token: str, ticket: str = "", open_video: Callable[[Video], Opened] = Opened
+    videos: Sequence[Video],
+    token: str,
+    ticket: str = "",
+    open_video: Callable[[Video], Opened] = Opened,
+    run: Path | None = None,
 ) -> Starlette:
     """The application that serves the page for these videos at ``/TOKEN/``.
 
     ``/TICKET`` leads there once. A browser is started with that address, because other users of the machine can see the
-    arguments of a process. ``open_video`` opens one that is looked at.
+    arguments of a process. The other arguments are those of :class:`OpenVideos`.
     """
-    pages = Pages(videos, open_video)
-    pages.open(0)  # which the page shows first: it is read while the browser starts
-    one = "/videos/{video:int}"
+    open_videos = OpenVideos(videos, open_video, run)
+    open_videos.get(0)  # which the page shows first: it is read while the browser starts
+    pages, one = Pages(open_videos), "/videos/{video}"
     routes = [
         *file_routes(FILES),
         Route("/videos", pages.names),
@@ -94,7 +98,6 @@ def make_server(
         Route(one + "/truth", pages.truth),
         Route(one + "/mask/{t:int}", pages.masked),
         *(Route(one + path, pages.answering(answer), methods=[method]) for method, path, answer in ROUTES),
-        Route(one + "/carried", pages.carried),
         Route(one + "/labels", pages.labels, methods=["POST"]),
         Route(one + "/dense/{frame:int}", pages.dense),
         Route(one + "/dense/{frame:int}/{t:int}.png", pages.colours),
@@ -136,42 +139,37 @@ def file_routes(files: Mapping[str, Path]) -> list[Route]:
 class Pages:
     """What each address answers. Functions without ``async`` run in threads, so a slow one holds up no other."""
 
-    def __init__(self, videos: Sequence[Video], open_video: Callable[[Video], Opened] = Opened) -> None:
-        self._videos, self._open = videos, open_video
-        self._opened: dict[int, Opened] = {}  # in the order of their last use
-        self._work: dict[int, Work] = {}  # of the videos that have been closed
-        self._lock = threading.Lock()
+    def __init__(self, videos: OpenVideos) -> None:
+        self._videos = videos
+
+    def _address(self, request: Request) -> tuple[int, int | None]:
+        """The number of the video in an address, and its version if it has one: ``3`` or ``3-1``."""
+        found = re.fullmatch(r"([0-9]{1,9})(?:-([0-9]{1,9}))?", request.path_params["video"])
+        if found is None or int(found[1]) >= len(self._videos.videos):
+            raise HTTPException(404)
+        return int(found[1]), None if found[2] is None else int(found[2])
 
     def _video(self, request: Request) -> Opened:
-        """The video with the number in the address, opened if necessary. It has the frames that the address names."""
-        numbers = request.path_params
-        if numbers["video"] >= len(self._videos):
-            raise HTTPException(404)
-        video = self.open(numbers["video"])
+        """The video in the address, opened if necessary. It has the frames that the address names."""
+        video, numbers = self._videos.get(*self._address(request)), request.path_params
         if any(numbers[name] >= video.meta.frames for name in ("frame", "t") if name in numbers):
             raise HTTPException(404)
         return video
 
-    def open(self, number: int) -> Opened:
-        """The video with this number, opened if necessary. At most :data:`KEPT` stay open."""
-        with self._lock:
-            self._opened[number] = self._opened.pop(number, None) or self._open(self._videos[number])
-            if number in self._work:
-                self._opened[number].work = self._work.pop(number)
-            for old in list(self._opened)[:-KEPT]:
-                if "work" in vars(self._opened[old]):
-                    self._work[old] = self._opened[old].work
-                self._opened.pop(old).close()
-            return self._opened[number]
-
     def names(self, _: Request) -> Response:
         """The names of all videos, in the order of their numbers, and the formats of exports."""
-        names = {"videos": [video.name for video in self._videos], "formats": [*FORMATS, STMAP, *DERIVED]}
+        self._videos.add_finished()
+        names = {"videos": [video.name for video in self._videos.videos], "formats": [*FORMATS, STMAP, *DERIVED]}
         return JSONResponse(names | {"programs": PROGRAMS})
 
     def state(self, request: Request) -> Response:
-        """How far a video is opened and, as soon as its frames are there, what the page can show."""
-        return JSONResponse(self._video(request).state())
+        """How far a video is opened with its latest results and, as soon as it has frames, what the page can show.
+
+        The page asks for all else at the ``address`` of this version, so that it never mixes two, nor does its cache.
+        """
+        number, _ = self._address(request)
+        video, version = self._videos.latest(number)
+        return JSONResponse(video.state() | {"address": f"videos/{number}-{version}"})
 
     def frame(self, request: Request, original: bool = False) -> Response:
         """One frame as an image, at working size or at the video's own."""
@@ -245,10 +243,6 @@ class Pages:
     def _asked(self, request: Request) -> tuple[Opened, int, str]:
         """The video, the frame and the model in the address; the last may be empty."""
         return self._video(request), request.path_params["frame"], request.query_params.get("model", "")
-
-    def carried(self, request: Request) -> Response:
-        """The saved points of other frames, followed into these."""
-        return JSONResponse(carried_data(self._video(request)))
 
     async def labels(self, request: Request) -> Response:
         """The points in a file of labels, which is the request's body."""
@@ -353,4 +347,5 @@ def _stopped(*_: object) -> Response:
 def _refused(_: Request, error: Exception) -> Response:
     """An expected failure as a sentence for the page."""
     sentence = str(error) if isinstance(error, EverypointError) else "the page sent invalid values; reload it"
-    return JSONResponse({"error": sentence}, status_code=400)
+    outdated = {"outdated": True} if isinstance(error, OutdatedError) else {}
+    return JSONResponse({"error": sentence} | outdated, status_code=400)

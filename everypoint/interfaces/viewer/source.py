@@ -1,8 +1,9 @@
 """Checks that a video's source is still the one that is shown, and tells people what they lack without it."""
 
 from dataclasses import replace
+from pathlib import Path
 
-from everypoint.base.artifacts.video import VideoMeta, load_meta, stored_with_meta
+from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.assets.cache import cache_folder
 from everypoint.data.video.cache import recall, remember, stamp_of
 from everypoint.data.video.paths import is_image_name, names_in, shown
@@ -12,8 +13,9 @@ from everypoint.errors import InputError
 from everypoint.interfaces.viewer.frames import stored_frames
 from everypoint.interfaces.viewer.kept import digest_of
 from everypoint.interfaces.viewer.run_results import stored_objects
+from everypoint.interfaces.viewer.stored_meta import has_stored_frames, meta_of
 from everypoint.interfaces.viewer.videos import Video
-from everypoint.pipeline.clip.runs import has_changed
+from everypoint.pipeline.clip.runs import META, has_changed
 
 
 def verified(video: Video, *, cache: bool) -> Video:
@@ -23,7 +25,7 @@ def verified(video: Video, *, cache: bool) -> Video:
     """
     if video.results is None or video.entry is None:
         return video
-    meta = load_meta(video.results / "frames")
+    meta = meta_of(video.results)
     memo = cache_folder() / "view" / "verified" / f"{digest_of([video.entry.path.absolute(), meta.source_hash])}.json"
     stamp = _stamp(video.entry)
     if cache and recall(memo, str) == stamp:
@@ -69,7 +71,7 @@ def notice_of(video: Video, meta: VideoMeta) -> str:
     if not video.problem or video.results is None:
         return ""
     sentences = [video.problem, "Points, measures, objects and paint cannot be saved, only exported."]
-    if video.entry is None and not stored_with_meta(video.results / "frames"):
+    if video.entry is None and has_stored_frames(video.results) is False:
         sentences.append("The results of a long video have no frames, so nothing new can be tracked.")
     elif video.entry is None and meta.size != meta.original_size:
         (height, width), (full_height, full_width) = meta.size, meta.original_size
@@ -80,11 +82,18 @@ def notice_of(video: Video, meta: VideoMeta) -> str:
 def problems_of(video: Video) -> list[str]:
     """Sentences about stored frames that cannot be used, and about objects that the next run would remove."""
     problems = []
-    if video.results and stored_with_meta(folder := video.results / "frames") and stored_frames(folder) is None:
-        cause = "damaged" if (folder / "frames.npy").exists() else "missing"
+    if video.results and (name := _unusable_frames(video.results)):
+        cause = "damaged" if (video.results / name).exists() else "missing"
         effect = "the frames are read from the video" if video.entry else "nothing new can be tracked"
-        problems.append(f"frames/frames.npy is {cause}, so {effect}.")
+        problems.append(f"{name} is {cause}, so {effect}.")
     if video.own_entry and stored_objects(video):
         cause = "The marks or drawn masks of the run's objects are not beside the video"
         problems.append(f"{cause}. Copy them there, or the next run removes these objects.")
     return problems
+
+
+def _unusable_frames(results: Path) -> str:
+    """The name of the file whose loss makes the stored frames unusable; empty if there is none."""
+    if (is_stored := has_stored_frames(results)) is None:
+        return META
+    return "frames/frames.npy" if is_stored and stored_frames(results / "frames") is None else ""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 import tempfile
 from collections.abc import Iterator, Sequence
@@ -104,9 +105,20 @@ def cut_out(video: Opened, kind: str, names: Sequence[str] | None) -> tuple[str,
     video.check_source()
     label = "cutout" if kind in files.VIDEOS else kind
     with video.tasks.running("Exporting objects"), tempfile.TemporaryDirectory() as folder:
-        out = Path(folder) / f"{video.video.name}-{label}{files.FORMATS[kind].suffix}"
-        video.objects.followed(names).export(out, kind, progress=report)
+        objects = video.objects.followed(names)
+        parts = (
+            video.video.name,
+            *map(_in_a_file_name, objects.names.values() if len(objects.names) == 1 else ()),
+            label,
+        )
+        out = Path(folder) / ("-".join(parts) + files.FORMATS[kind].suffix)
+        objects.export(out, kind, progress=report)
         return _opened(out)
+
+
+def _in_a_file_name(name: str) -> str:
+    """An object's name with only those characters that every system allows in the name of a file."""
+    return f"object-{name}" if name.isdecimal() else re.sub(r"[^\w-]+", "_", name)[:40]
 
 
 def painted(video: Opened, layers: Sequence[Layer] | None, *, images: bool) -> tuple[str, BinaryIO]:

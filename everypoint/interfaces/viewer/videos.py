@@ -16,7 +16,8 @@ from everypoint.data.video.sources.discover import Entry, discover, only_entry
 from everypoint.data.video.sources.recorded import JOINED, SOURCES, RecordedSource, read_sources
 from everypoint.data.video.sources.recording import joined_entry
 from everypoint.errors import ConfigError, InputError
-from everypoint.pipeline.clip.runs import META, is_results, recorded_source, tracked_source
+from everypoint.interfaces.viewer.stored_meta import has_results
+from everypoint.pipeline.clip.runs import recorded_source, tracked_source
 
 DEFAULT_PRESET = "quick"
 
@@ -75,19 +76,40 @@ def find_videos(path: Path, frames: FramesOptions | None = None) -> list[Video]:
         raise InputError(f"{shown(path)} does not exist", cure="name a folder of results or a video")
     if is_labels(path):
         return [_labelled(path, frames or FramesOptions())]
-    found = [Path(os.path.abspath(path))] if is_results(path) else [item.parents[1] for item in path.glob(f"*/{META}")]
+    found = [Path(os.path.abspath(path))] if has_results(path) else results_in(path)
     if not found and (path / SOURCES).is_file():
         raise InputError(f"{shown(path)} has no finished video", cure="wait for the run, or start it again")
     if not found:
         return [_without_results(entry, frames) for entry in discover(path)]
     sources = read_sources(found[0].parent)
-    videos = [_of_results(folder, sources) for folder in sorted(found, key=lambda folder: natural_key(folder.name))]
+    videos = [_of_results(folder, sources) for folder in found]
     if frames:
         example = f", such as {shown(videos[0].entry.path)}" if videos[0].entry else ""
         cure = f"press I and O in the page to choose a range, or view the video itself{example}"
         what = "--start, --max-frames, --clock, --channel and --plane do not apply to results"
         raise InputError(what, "they have their run's frames", cure)
     return videos
+
+
+def results_in(run: Path) -> list[Path]:
+    """The folders of the videos in a folder of results, in the order of their names."""
+    return sorted(filter(has_results, run.glob("*/")), key=lambda folder: natural_key(folder.name))
+
+
+def with_new_results(videos: Sequence[Video], run: Path) -> list[Video]:
+    """The videos, and then those that a run has finished since. One that had no results gets them in its place."""
+    known, sources = {video.results for video in videos}, read_sources(run)
+    folders = [folder for folder in results_in(run) if folder not in known]
+    new = {folder.name: replace(_of_results(folder, sources), preset=videos[0].preset) for folder in folders}
+    updated = [video if video.results else new.pop(video.name, video) for video in videos]
+    return [*updated, *new.values()]
+
+
+def found_again(video: Video) -> Video:
+    """A video with the source that its results name now, and the files that lie beside that now."""
+    if video.results is None:
+        return video
+    return replace(_of_results(video.results, read_sources(video.results.parent)), preset=video.preset)
 
 
 def with_untracked(videos: Sequence[Video], folder: Path) -> list[Video]:

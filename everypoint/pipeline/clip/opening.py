@@ -38,9 +38,12 @@ logger = logging.getLogger(__name__)
 
 def options_in_force(video: Video | None) -> Config:
     """The run's configuration for a folder of results, else the defaults. The device falls back to the CPU."""
-    if not is_results(video):
-        return Config.model_validate({})
-    folder = Path(os.path.abspath(cast(str, video)))
+    return options_of_run(Path(cast(str, video))) if is_results(video) else Config.model_validate({})
+
+
+def options_of_run(results: Path) -> Config:
+    """The configuration of the run that has made a video's folder of results."""
+    folder = Path(os.path.abspath(results))
     config = load_run_options(folder.parent)
     config = config.model_copy(update={"seed": config.seed_of(folder.name, parent_of(folder.name)), "plugin_code": {}})
     return config.model_copy(update={"device": "auto"}) if config.device == "cuda" else config
@@ -126,7 +129,7 @@ def open_results(folder: Path) -> Footage:
 
 def of_results(folder: Path, frames: Any, meta: VideoMeta, entry: Entry | None) -> Footage:
     """Build the footage of a folder of results from frames that are already open."""
-    config = options_in_force(folder)
+    config = options_of_run(folder)
     return Footage(frames, _completed(meta, frames, entry), entry, was_resized(config, meta.name), config, folder)
 
 

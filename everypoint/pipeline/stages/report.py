@@ -16,7 +16,7 @@ from everypoint.base.artifacts.runs.result import Result
 from everypoint.config.sections import ReportOptions
 from everypoint.data.video.sources.discover import Entry
 
-VERSION = 9
+VERSION = 10
 
 
 def write(

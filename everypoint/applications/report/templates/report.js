@@ -199,30 +199,42 @@ for (const section of sections) {
 document.getElementById("open-all")?.addEventListener("click", () => { for (const section of sections) section.open = true; });
 document.getElementById("close-all")?.addEventListener("click", () => { for (const section of sections) section.open = false; });
 
-// A copy of the results may lack the linked videos. A page on disk can test only those, by reading their headers.
-const probe = (address) => new Promise((done) => {
-  const video = Object.assign(document.createElement("video"), { preload: "metadata", src: address });
-  video.onerror = () => done(false);
-  video.onloadedmetadata = () => {
-    video.removeAttribute("src"); // which frees its decoder
-    video.load();
-    done(true);
-  };
-});
+// A copy of the results may lack the linked files. A page on disk can only test them by opening them as videos.
+// The answer is null for a video that plays, and otherwise the browser's error message.
+const probes = new Map();
+const probe = (address) => {
+  if (!probes.has(address)) probes.set(address, new Promise((done) => {
+    const video = Object.assign(document.createElement("video"), { preload: "metadata", src: address });
+    video.onerror = () => done(video.error.message);
+    video.onloadedmetadata = () => {
+      video.removeAttribute("src"); // which frees its decoder
+      video.load();
+      done(null);
+    };
+  }));
+  return probes.get(address);
+};
+// Another file is missing if it fails like one that does not exist, and unlike this page, which does.
+const isMissing = async (address) => {
+  const message = await probe(address);
+  if (message === null) return false;
+  if (address.endsWith(".mp4") && document.createElement("video").canPlayType('video/mp4; codecs="avc1.64001f"')) return true;
+  return message !== await probe(location.pathname) && message === await probe("./.no-such-file");
+};
 const probed = new Set();
 const withdrawMissing = async (section) => {
-  if (!section.open || probed.has(section) || !document.createElement("video").canPlayType('video/mp4; codecs="avc1.64001f"')) return;
+  if (section.open === false || probed.has(section)) return;
   probed.add(section);
-  const elements = all('a[href$=".mp4"], video', section);
+  const elements = all('a[href^="./"], video', section);
   const addressOf = (element) => element.getAttribute("href") ?? element.getAttribute("src");
   const missing = [];
-  for (const address of new Set(elements.map(addressOf))) if (!await probe(address)) missing.push(address);
+  for (const address of new Set(elements.map(addressOf))) if (await isMissing(address)) missing.push(address);
   if (!missing.length) return;
   for (const element of elements.filter((one) => missing.includes(addressOf(one)))) element.replaceWith(element.textContent && `${element.textContent} (missing)`);
-  const textContent = `These videos are missing beside this page, or damaged: ${missing.map((address) => decodeURIComponent(address.slice(2))).join(", ")}.`;
-  section.querySelector("summary").after(Object.assign(document.createElement("div"), { className: "alert warn", role: "note", textContent }));
+  const textContent = `These files are missing beside this page, or damaged: ${missing.map((address) => decodeURIComponent(address.slice(2))).join(", ")}.`;
+  section.firstElementChild.after(Object.assign(document.createElement("div"), { className: "alert warn", role: "note", textContent }));
 };
-for (const section of sections) {
+for (const section of [...all("[aria-labelledby=h-experiment]"), ...sections]) {
   section.addEventListener("toggle", () => withdrawMissing(section));
   withdrawMissing(section);
 }

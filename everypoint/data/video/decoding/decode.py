@@ -168,7 +168,9 @@ def _described(
         raise too_many(entry)
     cuts, interruptions = (seen.cuts, seen.interruptions) if seen else ([], [])
     if options.on_cut == "warn":
-        notes = [*notes, *cut_notes(cuts), *interruption_notes(interruptions)]
+        numbers = range(options.start, options.start + options.stride * len(times), options.stride)  # in the source
+        spans = [[numbers[first], numbers[end - 1] + 1] for first, end in interruptions]
+        notes = [*notes, *cut_notes([numbers[cut] for cut in cuts]), *interruption_notes(spans)]
     repeats, is_converted = seen.repeats.repeats() if seen and entry.clock != "none" else ([], False)
     height, width = working_size(*original, options)
     return VideoMeta(

@@ -19,6 +19,7 @@ from everypoint.errors import InputError, MissingPackageError, require
 TABLES = (".csv", ".tsv", ".txt")
 WORKBOOKS = (".xlsx", ".xls", ".ods", ".numbers")  # found, so that their reader can tell how to save them
 SLEAP = ".slp"
+EDITED = ".edited.csv"  # replaces the suffix of a table that cannot be edited in place, for its edited copy
 FOLDERS = (".mask", ".paint", ".propagate", ".objects")  # beside a video
 LAYERS = "layers.json"  # in a folder NAME.paint
 NO_VIDEO = (
@@ -26,10 +27,10 @@ NO_VIDEO = (
 )
 KINDS = {  # attribute of Entry -> what follows the name of the video, the best first
     "annotations": [".annotations.npz"],
-    "queries": [f".queries{suffix}" for suffix in (*TABLES, SLEAP, *WORKBOOKS)] + [SLEAP],
+    "queries": [f".queries{suffix}" for suffix in (EDITED, *TABLES, SLEAP, *WORKBOOKS)] + [SLEAP],
     "measure": [".measure.yaml", ".measure.yml"],
     "propagate": [".paint", ".propagate", *(f".propagate{suffix}" for suffix in sorted(IMAGE_SUFFIXES))],
-    "objects": [f".objects{suffix}" for suffix in (*TABLES, ".json", "", *WORKBOOKS)],
+    "objects": [f".objects{suffix}" for suffix in (EDITED, *TABLES, ".json", "", *WORKBOOKS)],
     "drawn_objects": [".objects", *(f".objects{suffix}" for suffix in sorted(IMAGE_SUFFIXES))],
     "mask": [".mask", *(f".mask{suffix}" for suffix in sorted(IMAGE_SUFFIXES, key=lambda suffix: suffix != ".png"))],
 }
@@ -95,6 +96,19 @@ class Beside:
                 for name in names:
                     if (own := name[: -len(ending)]) in stems or own not in self._videos:
                         yield name
+
+
+def edited_table(table: Path) -> Path:
+    """The edited copy of a table that cannot be edited in place. It takes precedence, and has no further copy."""
+    return table if table.name.lower().endswith(EDITED) else table.with_suffix(EDITED)
+
+
+def alternatives_to(table: Path, kind: str) -> list[Path]:
+    """The other files of a kind that belong to the same video as a table, and that would be read without it."""
+    stem = table.name[: table.name.lower().rfind(f".{kind}.")]
+    files = (table.with_name(stem + ending) for ending in KINDS[kind])
+    others = (file for file in files if _plain(file.name) != _plain(table.name) and file.exists())
+    return [file for file in others if not _is_left_alone(file) and _is_of_kind(file, kind)]
 
 
 def is_meant(name: str) -> bool:

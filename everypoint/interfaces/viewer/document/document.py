@@ -11,7 +11,7 @@ from typing import Any, Protocol
 from everypoint.applications.segmentation.numbering import numbers_of, with_numbers
 from everypoint.base.artifacts.runs.notes import warnings
 from everypoint.errors import EverypointError, InputError
-from everypoint.interfaces.viewer.document.items import Change, Item, content, marks_of, object_items
+from everypoint.interfaces.viewer.document.items import Change, Item, Pair, content, marks_of, object_items
 from everypoint.interfaces.viewer.document.merge import merged
 from everypoint.interfaces.viewer.document.recovery import Recovery
 
@@ -90,6 +90,12 @@ class Document:
             pairs = [(self._saved.get(key), content(item)) for key, item in self._items.items()]
         behind = {kind for kind, store in self._stores.items() if store.is_behind}
         return behind | {(saved or item or {})["kind"] for saved, item in pairs if saved != item}
+
+    def changes(self) -> list[Pair]:
+        """The items that differ from their files, each as it is saved and as it is here."""
+        with self._lock:
+            pairs = [(self._saved.get(key), item) for key, item in self._items.items()]
+        return [(saved, item) for saved, item in pairs if saved != item]
 
     def state(self, since: int = 0) -> dict[str, Any]:
         """The changes since the revision ``since``, as JSON for a tab. Unchanged items are null."""
@@ -208,8 +214,7 @@ class Document:
                 self._note(f"The name {name} has been taken meanwhile, so yours is now {free}.")
 
     def _write_recovery(self) -> None:
-        pairs = [(self._saved.get(key), item) for key, item in self._items.items()]
-        self._recovery.write([(saved, item) for saved, item in pairs if saved != item])
+        self._recovery.write(self.changes())
 
     # -------------------------------------------------------------------------------------------------- files
 
@@ -222,7 +227,7 @@ class Document:
                     order = self._read(kind)
                 self._items = dict.fromkeys(order) | self._items
                 self._revision += 1
-                for note in (note for note in notes if "not in use" not in note):
+                for note in notes:
                     self._note(note)
             if changed:
                 self._write_recovery()

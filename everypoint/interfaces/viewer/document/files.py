@@ -1,41 +1,21 @@
-"""The files beside a video that hold its points, measures and objects. Each is a ``Store`` of the document."""
+"""The files beside a video that hold its measures and objects. Each is a ``Store`` of the document."""
 
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from everypoint.applications.segmentation.numbering import numbers_of, with_numbers
 from everypoint.base.artifacts import atomic
-from everypoint.base.artifacts.points import NO_RANGE, Corrections, Role
 from everypoint.base.artifacts.users_files import keep_copy
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.marks.mark import Mark
-from everypoint.data.marks.reading import read_marks
-from everypoint.data.marks.saving import marks_file, update_marks
-from everypoint.data.points.labels import Labels
-from everypoint.data.points.queries_csv import (
-    Place,
-    editor_of,
-    measure_file,
-    queries_file,
-    queries_of,
-    writable_file,
-)
-from everypoint.data.points.reading import read_labels
+from everypoint.data.marks.saving import marks_file, read_for_saving, update_marks
+from everypoint.data.points.queries_csv import measure_file
 from everypoint.data.video.paths import shown
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 from everypoint.interfaces.viewer.deleted import is_missing, note_saved
-from everypoint.interfaces.viewer.document.items import (
-    Item,
-    Marked,
-    checked_object,
-    checked_point,
-    marks_of,
-    object_items,
-    point_items,
-)
-from everypoint.interfaces.viewer.document.point_edits import PointEdits
+from everypoint.interfaces.viewer.document.items import Item, checked_object, marks_of, object_items
 from everypoint.interfaces.viewer.kept import identity
 
 
@@ -43,6 +23,7 @@ class Sidecar:
     """Base class for a file beside a video. It has no path if the source is missing or part of a data set."""
 
     is_behind = False
+    beside: Path | None = None  # the table that Save writes instead, if the file cannot be edited in place
 
     def __init__(self, entry: Entry | None, meta: VideoMeta) -> None:
         self._entry = entry if entry and entry.kind != "tapvid" else None
@@ -66,62 +47,15 @@ class Sidecar:
         return self._entry
 
 
-class PointsFile(Sidecar):
-    """``NAME.queries.csv``. ``unseen`` has the names of those points that have no place in the frames in use.
-
-    While the source or the file is missing, it has the points that were ``tracked`` by a run.
-    """
-
-    unseen: Sequence[str] = ()
-    checked = staticmethod(checked_point)
-
-    def __init__(self, entry: Entry | None, meta: VideoMeta, tracked: Sequence[Marked] = ()) -> None:
-        super().__init__(entry, meta)
-        self._tracked = list(tracked) if self.path is None or is_missing(self.path) else []
-        self._edits = PointEdits()
-
-    def _path_of(self, entry: Entry) -> Path:
-        return queries_file(entry)
-
-    def labels(self) -> Labels | None:
-        """The points of all frames, if there is a file."""
-        files = [file for file in (self.path, self._entry and self._entry.queries) if file and file.is_file()]
-        return read_labels(files[0], self._meta, self._entry) if files else None
-
-    def marked(self, labels: Labels) -> list[Marked]:
-        """The points that are visible in the frames in use, with their places there."""
-        points = points_of(*queries_of(labels, self._meta))
-        return [point._replace(role=labels.roles.get(point.id, Role())) for point in points]
-
-    def read(self) -> list[Item]:
-        """Read the points that are visible in the frames in use as items, and update ``unseen``."""
-        labels = self.labels()
-        self._tracked = [] if labels else self._tracked
-        self.is_behind = bool(self._tracked and self.path)
-        points = self.marked(labels) if labels else self._tracked
-        self.unseen = sorted(set(labels.rows.ids if labels else ()) - {point.id for point in points})
-        return point_items(points)
-
-    def write(self, before: Mapping[str, Item], after: Mapping[str, Item]) -> str:
-        """Write what has changed, and return the file's name. A copy keeps deleted labels that the page cannot show."""
-        path = writable_file(self._source("points"), self._meta)
-        table, before = editor_of(path, self._meta), {} if self.is_behind else before
-        needs_copy = self._edits.deletes_other_frames(table, before, after)
-        edits = self._edits.apply_to(table, before, after)
-        note = f" (removed points had labels in other frames; see {keep_copy(path).name})" if needs_copy else ""
-        table.write(path)
-        self._edits, self._tracked = edits, []
-        note_saved(path)
-        return shown(path.name + note)
+def saved_beside(file: Path, saved: Path) -> str:
+    """The name of the table in which the content of a file was saved, with the reason if that is another one."""
+    why = f" (which runs read instead of {shown(file.name)}; that cannot be edited in place)"
+    return shown(saved.name) + why * (saved != file)
 
 
-def points_of(queries: Any, ids: Iterable[str], corrections: Corrections) -> list[Marked]:
-    """Queries [N, 3] with their corrections, as points."""
-    found = [Marked(str(name), [Place(int(t), x, y)]) for name, (t, x, y) in zip(ids, queries.tolist(), strict=True)]
-    parts = *corrections[:3], corrections.ranges()
-    for column, (t, x, y), visible, until in zip(*(part.tolist() for part in parts), strict=True):
-        found[column].places.append(Place(int(t), x, y, visible, None if until == NO_RANGE else until))
-    return found
+def copied(table: Path, why: str = "rows were deleted") -> str:
+    """Keep a copy of a table, and return the note that names it."""
+    return f" ({why}; the former table is {shown(keep_copy(table).name)})"
 
 
 class MeasureFile(Sidecar):
@@ -196,7 +130,10 @@ class MarksFile(Sidecar):
         exists = path is not None and path.exists()
         self._segmented = () if exists else self._segmented
         self.is_behind = bool(self._segmented)
-        self._rows = read_marks(path, self._meta, self._entry) if path and exists else self._segmented
+        self._rows, table = (
+            read_for_saving(path, self._meta, self._entry) if path and exists else (self._segmented, path)
+        )
+        self.beside = table if table != path else None
         return object_items(self._rows)
 
     def write(self, before: Mapping[str, Item], after: Mapping[str, Item]) -> str:
@@ -204,10 +141,11 @@ class MarksFile(Sidecar):
         entry = self._source("objects")
         drawn, items = self._drawn(), list(after.values())
         marks = with_numbers(self._in_order(items), numbers_of(marks_of(items), drawn), drawn)  # order sets numbers
-        path = update_marks(marks_file(entry), () if self.is_behind else self._rows, marks, self._meta, entry)
+        file, rows, notes = marks_file(entry), () if self.is_behind else self._rows, list[str]()
+        path = update_marks(file, rows, marks, self._meta, entry, lambda table: notes.append(copied(table)))
         self._segmented = ()
         note_saved(path)
-        return shown(path.name)
+        return saved_beside(file, path) + "".join(notes)
 
     def _in_order(self, items: Sequence[Item]) -> list[Mark]:
         """Marks in the order of the file, whose objects may alternate. A new one follows the one that preceded it."""

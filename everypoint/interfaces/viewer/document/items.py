@@ -1,15 +1,16 @@
 """The items of a document. Each is plain JSON with a ``kind``, and a ``name`` that is unique among its kind.
 
-* point: ``places`` by frame in use, and perhaps ``group``, ``colour`` and ``lines`` to other names.
+* point: ``places`` in all frames of the source, and perhaps ``group``, ``colour`` and ``lines`` to other names.
 * object: ``marks`` by frame of the source, in the order in which they were made.
 * paint: the fields of a :class:`Layer`, with a digest as its ``image``.
 * measure: the ``options`` of ``NAME.measure.yaml``. There is one, without a name.
 
-``view`` holds what only the page needs, and is never saved. An item never changes: an edit replaces it.
+``view`` holds what no file gives back: what only the page needs, and the ``cells`` with notes that Open has brought
+along with a point. An item never changes: an edit replaces it.
 """
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Annotated, Any, NamedTuple
 
 import numpy as np
@@ -18,7 +19,8 @@ from pydantic import BaseModel, BeforeValidator, Field
 from everypoint.base.artifacts.points import Role
 from everypoint.data.marks.mark import Mark
 from everypoint.data.marks.source import name_in
-from everypoint.data.points.queries_csv import Place
+from everypoint.data.points.labels import Labels
+from everypoint.data.points.queries_csv import Place, places_of
 from everypoint.data.video.paths import shown
 from everypoint.errors import InputError
 
@@ -92,7 +94,7 @@ class SentMark(BaseModel, allow_inf_nan=False):
 
 
 def content(item: Item | None) -> Item | None:
-    """The item without its ``view``, which is never saved."""
+    """The item without its ``view``, as its file gives it."""
     return item and {field: value for field, value in item.items() if field != "view"}
 
 
@@ -126,8 +128,30 @@ def point_items(points: list[Marked], others: Iterable[str] = ()) -> list[Item]:
 def point_of(item: Item) -> Marked:
     """The point of an item, with positions as its file holds them."""
     point = SentPoint.model_validate(item | {"id": item.get("name")}).marked()
-    places = [place._replace(x=float(np.float32(place.x)), y=float(np.float32(place.y))) for place in point.places]
-    return point._replace(places=places)
+    return point._replace(places=list(map(_rounded, point.places)))
+
+
+def labels_of(item: Item) -> Marked:
+    """A point with the places of an item, which need not have a valid name or role."""
+    return point_of({"name": "any", "places": item["places"]})
+
+
+def points_in(labels: Labels) -> list[Marked]:
+    """The points of a file, with their places in all frames of the source."""
+    return [
+        Marked(name, query_first(list(map(_rounded, places))), labels.roles.get(name, Role()))
+        for name, places in places_of(labels).items()
+    ]
+
+
+def query_first(places: Sequence[Place]) -> list[Place]:
+    """The first visible place, and then all others; empty if none is visible."""
+    query = next((place for place in places if place.visible), None)
+    return [query, *(place for place in places if place is not query)] if query else []
+
+
+def _rounded(place: Place) -> Place:
+    return place._replace(x=float(np.float32(place.x)), y=float(np.float32(place.y)))
 
 
 def object_items(marks: Iterable[Mark]) -> list[Item]:

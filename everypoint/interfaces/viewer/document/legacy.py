@@ -10,7 +10,8 @@ from everypoint.base.artifacts import atomic
 from everypoint.data.marks.mark import Mark
 from everypoint.data.video.cache import recall
 from everypoint.errors import EverypointError
-from everypoint.interfaces.viewer.document.items import Item, Pair, checked_point, object_items
+from everypoint.interfaces.viewer.document.frames_in_use import in_source
+from everypoint.interfaces.viewer.document.items import Item, Pair, checked_point, labels_of, object_items, point_items
 from everypoint.interfaces.viewer.kept import Kept
 
 ABSENT = (EverypointError, KeyError, TypeError, ValueError)
@@ -40,6 +41,25 @@ def former_changes(kept: Kept) -> list[Pair]:
         lists = atomic.read_json(kept.folder / "marks.json")
         pairs += _paired(*(object_items(Mark(*row) for row in rows) for rows in lists))
     return [(saved, item) for saved, item in pairs if saved != item]
+
+
+def with_source_frames(pairs: Sequence[Pair], start: int, stride: int) -> list[Pair]:
+    """Unsaved work whose points count the frames in use, with the frame numbers of the source.
+
+    A new point continued the saved one of its name, if that had labels only in other frames.
+    """
+
+    def converted(item: Item | None) -> Item | None:
+        if item is None or item["kind"] != "point":
+            return item
+        return item | {"places": point_items([in_source(labels_of(item), start, stride)])[0]["places"]}
+
+    def continued(item: Item | None) -> Item | None:
+        if item is None or item["kind"] != "point":
+            return None
+        return {"kind": "point", "name": item.get("view", {}).get("continues", item["name"]), "places": []}
+
+    return [(converted(saved) or continued(item), converted(item)) for saved, item in pairs]
 
 
 def _points(page: Any) -> list[Item]:

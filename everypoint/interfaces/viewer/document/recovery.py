@@ -13,10 +13,12 @@ from everypoint.base.artifacts import atomic
 from everypoint.data.video.paths import bytes_of
 from everypoint.errors import EverypointError, ResourceError
 from everypoint.interfaces.viewer.document.items import Pair, content
+from everypoint.interfaces.viewer.document.legacy import with_source_frames
 from everypoint.interfaces.viewer.document.owner import OWNER, VideoIdentity
 
 CHANGES = "changes.json"
 ORIGIN = "origin.json"
+VERSION = 2  # of the changes; without it, their points count the frames in use
 
 logger = logging.getLogger(__name__)
 
@@ -43,7 +45,7 @@ class Images(dict[str, bytes]):
 class Recovery:
     """Stores one video's unsaved changes in ``folder``, if set.
 
-    ``former`` are those of an earlier release, and ``identity`` finds the changes that other folders have of the video.
+    ``former`` are the changes to start with if it has none. ``identity`` finds the video's changes in other folders.
     """
 
     def __init__(
@@ -66,7 +68,7 @@ class Recovery:
     def read(self) -> list[Pair]:
         """The changes that were kept last, also under other paths of the video. Their images are loaded too."""
         if self._folder is None:
-            return []
+            return list(self._former)
         others = [path.parent for path in sorted(self._folder.parent.glob(f"*/{CHANGES}"))]
         others = [
             folder for folder in others if folder != self._folder and self._identity and self._identity.covers(folder)
@@ -96,7 +98,10 @@ class Recovery:
             logger.warning("unsaved work cannot be recovered: %s", error)
             return None
         self._migrated |= kept["migrated"]
-        return [(saved, item) for saved, item in kept["changes"]]
+        pairs = [(saved, item) for saved, item in kept["changes"]]
+        if "version" not in kept and self._origin:
+            return with_source_frames(pairs, self._origin.start, self._origin.stride)
+        return pairs
 
     def _describe(self, folder: Path) -> None:
         for name, value in (ORIGIN, self._origin), (OWNER, self._identity and self._identity.owner):
@@ -143,6 +148,6 @@ class Recovery:
             atomic.write_bytes(path, self._images[path.stem])
         if not (folder / OWNER).exists():
             self._describe(folder)
-        atomic.write_json(folder / CHANGES, {"changes": pairs, "migrated": self._migrated})
+        atomic.write_json(folder / CHANGES, {"version": VERSION, "changes": pairs, "migrated": self._migrated})
         for path in present - needed:
             path.unlink(missing_ok=True)

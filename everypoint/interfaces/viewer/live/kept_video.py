@@ -9,7 +9,8 @@ from pathlib import Path
 import numpy as np
 
 from everypoint.base.artifacts.stored_tracks import Tracks
-from everypoint.data.points.queries_csv import Place, write_tracks
+from everypoint.data.points.queries_csv import Place
+from everypoint.data.points.saving import write_tracks
 from everypoint.data.video.decoding.pixels import resize_frame
 from everypoint.data.video.writing.encode import write_live
 from everypoint.errors import EverypointError

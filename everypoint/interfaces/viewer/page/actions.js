@@ -33,7 +33,7 @@ export class Actions {
     const { asked, objects } = this.app;
     if (asked) asked.done([x, y]);
     else if (objects.on) objects.mark({ x, y, inside: !outside && !objects.excluding });
-    else if (this.app.tool === "point") this.add([{ places: [this.place(x, y)] }]);
+    else if (this.app.tool === "point") this.add([{ labels: [this.label(x, y)] }]);
   };
 
   // Wait for a click on the picture: [x, y], or null after Escape. If it is optional, also "skip", "undo" or "redo".
@@ -83,13 +83,13 @@ export class Actions {
     };
     const [right, down] = [share(0), share(1)];
     this.add(positions.map((position) => ({
-      places: [this.place(...position, t)],
+      labels: [this.label(...position, t)],
       colour: `hsl(${Math.round(300 * right(position))} 90% ${Math.round(74 - 24 * down(position))}%)`,
     })));
   }
 
-  place(x, y, t = this.app.t) {
-    return { t, x: Math.fround(x), y: Math.fround(y), visible: true }; // as it comes back from the file
+  label(x, y, t = this.app.t) {
+    return { t: this.app.number(t), x: Math.fround(x), y: Math.fround(y), visible: true }; // as it comes back from the file
   }
 
   add(points) {
@@ -211,7 +211,7 @@ export class Actions {
       about.confirmed = await this.ask($("outside-dialog")) === "save";
       if (!about.confirmed || app.about !== about) return;
     }
-    const templates = templatesOf(app.points.list);
+    const templates = templatesOf(app.points.all);
     const keeping = templates.length && post(app.address("/templates"), Object.fromEntries(templates));
     const [{ saved, notes }] = await Promise.all([app.document.command("save", { outside: Boolean(about.confirmed) }), keeping]);
     const { list, grid, hasGrid } = app.points;
@@ -229,8 +229,8 @@ export class Actions {
     const { points: found, notes } = await answer.json();
     if (app.points !== points) return; // another video was opened
     points.take(found);
-    const first = Math.min(...found.map(({ places }) => places[0].t));
-    if (app.t < first) app.show(first);
+    const firsts = found.flatMap(({ id }) => points.find(id)?.places[0].t ?? []);
+    if (firsts.length && app.t < Math.min(...firsts)) app.show(Math.min(...firsts));
     app.say([`${found.length} point${found.length > 1 ? "s" : ""} from ${file.name}`, ...notes].join(". "));
   };
 
@@ -326,7 +326,9 @@ export class Actions {
     for (const button of document.querySelectorAll(".cancel")) button.addEventListener("click", () => button.closest("dialog").close());
     $("labels").addEventListener("change", guarded(this.open));
     addEventListener("keydown", (event) => {
-      if (document.querySelector("dialog[open]") || event.target.matches("select, .rename")) return;
+      const saves = this.key(event) === this.save;
+      if (document.querySelector("dialog[open]") || (event.target.matches("select, .rename") && !saves)) return;
+      if (saves) event.target.blur(); // which accepts a name that is being typed
       if (event.key === " " && event.target.matches("button")) return; // it presses the button
       const act = this.key(event);
       if (!act || event.altKey) return;

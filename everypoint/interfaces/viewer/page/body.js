@@ -1,5 +1,6 @@
 // Body: a dialog names the parts of an individual, and the page then asks for each of them that is missing.
 
+import { withVisible } from "./labels.js";
 import { templatesOf } from "./points.js";
 import { get } from "./server.js";
 
@@ -20,7 +21,7 @@ export class Body {
     await this.place(points, body);
   };
 
-  // The parts that are not placed. A name of other frames is that point, which goes on here.
+  // The parts that are not shown. They may have labels in other frames.
   missing(points, { group, names }) {
     return names.filter((part) => !points.find(`${group}/${part}`));
   }
@@ -28,14 +29,14 @@ export class Body {
   // Ask for { group, names, chain, template }; null if people cancel. The dialog offers an individual that still lacks parts.
   async describe(points) {
     const { template, individual, parts, chain } = $("body-dialog").querySelector("form").elements;
-    const known = new Map([...Object.entries(await get(this.app.address("/templates"))), ...templatesOf(points.list)]);
+    const known = new Map([...Object.entries(await get(this.app.address("/templates"))), ...templatesOf(points.all)]);
     const last = this.last.get(points);
     const lacking = last ? this.missing(points, last).length : 0;
     const unfinished = lacking && lacking < last.names.length ? last : null;
     if (unfinished) known.set(last.group, last.names.map((id) => ({ ...last.template.find((part) => part.id === id), id })));
     template.replaceChildren(...[...known.keys()].reverse().map((name) => new Option(name, name)), new Option("new", ""));
     if (unfinished) template.value = last.group;
-    const isLost = (group) => points.unseen.some((name) => name.startsWith(`${group}/`) && !points.find(name));
+    const isLost = (group) => points.all.some(({ name, places }) => name.startsWith(`${group}/`) && !places.length);
     const isWhole = (name) => points.list.some(({ group }) => group === name) && !isLost(name);
     template.onchange = () => {
       const base = template.value.replace(/-\d+$/, "") || "animal";
@@ -71,10 +72,15 @@ export class Body {
   }
 
   add(points, { group, names, chain, template }, part, xy) {
+    const [label, lost] = [this.actions.label(...xy), points.all.find(({ name }) => name === `${group}/${part}`)];
+    if (lost) {
+      points.correct(lost.id, withVisible(lost.labels, label, this.app.length));
+      return;
+    }
     const like = (name) => template.find(({ id }) => id === name) ?? {};
     const joined = (other, j) => (chain && Math.abs(j - names.indexOf(part)) === 1) || like(part).lines?.includes(other) || like(other).lines?.includes(part);
-    const lines = names.filter(joined).map((other) => points.find(`${group}/${other}`)?.id).filter(Boolean);
+    const lines = names.filter(joined).map((other) => points.all.find(({ name }) => name === `${group}/${other}`)?.id).filter(Boolean);
     const { colour } = like(part);
-    points.add([{ name: `${group}/${part}`, group, lines, ...colour && { colour }, places: [this.actions.place(...xy)] }]);
+    points.add([{ name: `${group}/${part}`, group, lines, ...colour && { colour }, labels: [label] }]);
   }
 }

@@ -108,6 +108,7 @@ export class Document {
         this.hear(state);
         return state;
       } catch (error) {
+        if (error.outdated && this.open) this.app.renew(); // another tab has opened the new results
         if (sent.changes) this.revision = 0; // it was refused, so the page takes all items again
         this.plan(sent.changes ? 0 : IDLE_MS);
         throw error;

@@ -1,4 +1,5 @@
 // Edits of a point's labels { t, x, y, visible, until }: its query, then the corrections. They never look at a track.
+// Frames are those of the whole video, whichever of them are open.
 // An occlusion covers the frames from t to until. It leads away from the query, as far as the next visible label.
 
 // The first and last frame of a label. A table's row without x, y and until has an open end; see docs/conventions.md.

@@ -25,6 +25,7 @@ const app = {
   document: null, // its points, objects and paint, which the server holds
   tool: "point", // or "object", or "paint"
   followed: 0, // tells the objects with which tracks were asked for
+  length: 0, // frames of the whole video, of which only a range may be open
   t: 0,
   first: 0, // the in point
   last: 0, // the out point
@@ -57,7 +58,7 @@ const app = {
   depth: false, // whether panels of models show their pseudo-depth
   dense: new Map(), // model -> the images of its dense motion
 
-  address: (rest) => `videos/${app.video}${rest}`,
+  address: (rest) => app.about.address + rest,
 
   // The objects or the paint, if their tool is in use.
   get part() {
@@ -219,11 +220,11 @@ const app = {
   // Call this with the server's news of the document.
   synced(state) {
     const { points } = app;
-    points.unseen = state.unseen;
     app.objects.state = state.objects;
     app.paint.state = state.paint;
     tasks.show(state.tasks);
-    app.notice("unsaved-files", state.missing?.join("\n"));
+    app.notice("unsaved-files", state.files?.join("\n"));
+    $("outdated").hidden = !state.outdated;
     if (![null, app.followed].includes(state.objects.followed)) { // occluded points stay with their objects
       app.followed = state.objects.followed;
       points.outdate();
@@ -235,6 +236,7 @@ const app = {
     app.update();
     if (points.untracked) app.follower.again();
     points.untracked = false;
+    videos.carry().catch(app.failed);
   },
 
   // Call this when the connection to the server has been lost, or has come back.
@@ -247,6 +249,8 @@ const app = {
   keep: () => videos.keep(),
 
   remember: () => videos.remember(),
+
+  renew: () => videos.renew(),
 
   renameRow: () => rows.listed.rename(app.part, app.part.chosen),
 
@@ -324,5 +328,5 @@ const videos = new Videos(app, () => {
 });
 Object.assign(app, { choose: actions.choose, click: actions.click, grid: actions.grid, drag: actions.labelling.put, fill: actions.fill, showPresets: (names) => videos.compare(names) });
 
-actions.listen({ ...tools.buttons, ...app.objects.buttons, ...app.paint.buttons });
+actions.listen({ renew: app.renew, ...tools.buttons, ...app.objects.buttons, ...app.paint.buttons });
 videos.list().catch(app.failed);

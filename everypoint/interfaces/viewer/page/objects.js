@@ -144,16 +144,16 @@ export class Objects extends Listed {
       this.change(marks.filter((mark) => mark !== ending));
       return;
     }
-    if (!row.fixed && !row.marks.some(({ t, visible }) => visible && t < app.t)) throw new Error("The object has no mark before this frame. Go to a later frame, or delete it.");
-    const left = marks.filter(({ t }) => t < app.number() || app.frameOf(t) === null);
+    if (!row.fixed && !marks.some(({ t, ends }) => !ends && t < app.number())) throw new Error("The object has no mark before this frame. Go to a later frame, or delete it.");
+    const left = marks.filter(({ t }) => t < app.number());
     this.change([...left, { ...BLANK, t: app.number(), ends: true }]);
     if (left.length < marks.length) app.say("Its later marks are deleted. Undo brings them back.");
   };
 
-  // Delete an object from the frames in use. Its marks in other frames stay.
+  // Delete an object with its marks in all frames.
   remove(key) {
     const row = this.rows.find((other) => other.key === key);
-    if (row && this.entries.has(key)) this.change(this.entries.get(key).marks.filter(({ t }) => this.app.frameOf(t) === null), null, row);
+    if (row && this.entries.has(key)) this.change([], null, row);
   }
 
   // Track a grid on the chosen object, with new points wherever new surface appears.

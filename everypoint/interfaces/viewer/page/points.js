@@ -1,8 +1,9 @@
-// The points of the user. A point has an id that stays, a name, a colour and places, which are the
-// labels of labels.js. Points never change; an edit makes a new list. `made` points are
-// those that the workflow has tracked as they are: their tracks are those of the presets. The others have one track per
-// motion model, and one of the exact tracker, whose model is "".
+// The points of the user. A point has an id that stays, a name, a colour, its labels in the whole video (labels.js), and
+// the places that follow from these in the open frames (range.js). Points never change; an edit makes a new list.
+// `made` points are those that the workflow has tracked as they are: their tracks are those of the presets. The others
+// have one track per motion model, and one of the exact tracker, whose model is "".
 
+import { labelOf, placesOf } from "./range.js";
 import { Track } from "./track.js";
 
 const TURN = 137.508; // degrees; neighbours in the list get very different colours
@@ -51,14 +52,14 @@ function* freeColours(list) {
 }
 
 export class Points {
-  // changed() is called after each edit. made: the points that the workflow has tracked.
-  constructor(frames, changed, made = []) {
-    Object.assign(this, { frames, changed });
-    this.list = [];
+  // range: the open frames. changed() is called after each edit. made: the points that the workflow has tracked.
+  constructor(range, guesses, changed, made = []) {
+    Object.assign(this, { range, frames: range.frames, guesses, changed });
+    this.all = [];
+    this.list = []; // those that have places, and so are shown
     this.made = new Map(made.map(({ id, places }) => [id, places]));
     this.grid = new Map(); // id -> the query of a track of the run's grid
     this.beside = false; // whether presets are shown, and with them the tracks of made points
-    this.unseen = []; // names in the file that belong to frames which are not in use
     this.taken = new Set(); // names that new points must not have
     this.grouping = false; // whether edits are being collected into one
     this.untracked = false; // whether the document has brought places whose tracks nobody has asked for
@@ -68,29 +69,51 @@ export class Points {
 
   // The points as items of the document.
   items() {
-    return named(this.list).map(({ id: name, ...saved }, k) => {
-      const { id, colour, replaces, continues } = this.list[k];
-      return [PREFIX + id, { kind: "point", name, ...saved, view: { ...!saved.colour && { colour }, ...replaces && { replaces }, ...continues && { continues } } }];
+    return named(this.all).map(({ id: name, ...saved }, k) => {
+      const { id, labels, colour, replaces, cells } = this.all[k];
+      return [PREFIX + id, { kind: "point", name, ...saved, places: labels, view: { ...!saved.colour && { colour }, ...replaces && { replaces }, ...cells && { cells } } }];
     });
   }
 
-  // Show these items instead. Tracks stay where places do.
+  // Show these items instead.
   adopt(items) {
-    const old = new Map(this.list.map((point) => [point.id, point]));
+    const old = new Map(this.all.map((point) => [point.id, point]));
     const ids = new Map(items.map(([key, { name }]) => [name, key.slice(PREFIX.length)]));
-    this.list = items.map(([, { name, places, group, lines = [], colour, view }]) => {
+    this.show(items.map(([, { name, places: labels, group, lines = [], colour, view }]) => {
       const id = ids.get(name);
       const before = old.get(id);
-      const point = { id, name, places, group, lines: lines.map((end) => ids.get(end)).filter(Boolean), replaces: view?.replaces, continues: view?.continues };
+      const point = { id, name, labels, group, lines: lines.map((end) => ids.get(end)).filter(Boolean), replaces: view?.replaces, cells: view?.cells };
       point.colour = colour ?? view?.colour ?? (before?.colour.startsWith("#") ? null : before?.colour);
-      point.made = this.isMade(point);
-      if (same(before?.places, places)) this.paths.set(point, this.pathsOf(before));
-      else this.untracked = true;
       this.taken.add(name);
-      return point;
-    });
-    const colours = freeColours(this.list);
-    for (const point of this.list) point.colour ??= colours.next().value;
+      return this.succeeding(before, point);
+    }));
+    const colours = freeColours(this.all);
+    for (const point of this.all) point.colour ??= colours.next().value;
+  }
+
+  // Show points where the server has tracked them from other frames. guesses: by name; those without one are lost.
+  guess(points, guesses) {
+    for (const point of points) this.guesses.set(point, guesses.get(point.name) ?? null);
+    this.show(this.all.map((point) => this.succeeding(point, point)));
+  }
+
+  show(all) {
+    Object.assign(this, { all, list: all.filter(({ places }) => places.length) });
+  }
+
+  // A point with the places that follow from its labels. before: its last version, if any.
+  placed(point, before) {
+    this.guesses.keep(point, before?.places[0]);
+    return { ...point, places: placesOf(point.labels, this.range, this.guesses.of(point)) };
+  }
+
+  // The same, with the tracks of the last version if its places have stayed.
+  succeeding(before, next) {
+    const point = this.placed(next, before);
+    point.made = this.isMade(point);
+    if (same(before?.places, point.places)) this.paths.set(point, this.pathsOf(before));
+    else this.untracked = true;
+    return point;
   }
 
   isMade({ id, places }) {
@@ -115,9 +138,11 @@ export class Points {
   // Make the grid among a preset's tracks points of the user, as a part of the next edit. A run tracks saved points
   // instead of a grid, so a correction that was saved alone would replace all other tracks.
   includeGrid({ ids }) {
-    const colours = freeColours(this.list);
-    const points = ids.filter((id) => this.grid.has(id)).map((id) => ({ id, name: id, places: this.grid.get(id), colour: colours.next().value, made: true }));
-    this.list = [...this.list, ...points];
+    const colours = freeColours(this.all);
+    const points = ids.filter((id) => this.grid.has(id)).map((id) => this.placed({
+      id, name: id, labels: [labelOf(this.grid.get(id)[0], this.range)], colour: colours.next().value, made: true,
+    }));
+    this.show([...this.all, ...points]);
   }
 
   // Ask for all tracks again. Until they arrive, the present ones stay.
@@ -131,8 +156,8 @@ export class Points {
     return freeColours(list).next().value;
   }
 
-  edit(list) {
-    this.list = list;
+  edit(all) {
+    this.show(all);
     if (!this.grouping) this.changed();
   }
 
@@ -147,58 +172,58 @@ export class Points {
     }
   }
 
-  // Add points and return their ids. They may have a name, a colour, and the id of a preset's track that they replace and its path.
+  // Add points with their labels, and return their ids. They may have a name, a colour, and the id of a preset's track that they replace and its path.
   add(points) {
-    let [number, list] = [0, this.list];
+    let [number, list] = [0, this.all];
     for (const { path, ...point } of points) {
-      do number += 1; while (this.taken.has(`point-${number}`) || this.unseen.includes(`point-${number}`));
+      do number += 1; while (this.taken.has(`point-${number}`));
       this.taken.add(`point-${number}`);
-      const added = { colour: this.colour(list), name: `point-${number}`, ...point, id: unique() };
-      this.pathsOf(added).set(this.model, new Track(this.frames, point.places, path));
+      const added = this.placed({ colour: this.colour(list), name: `point-${number}`, ...point, id: unique() });
+      this.pathsOf(added).set(this.model, new Track(this.frames, added.places, path));
       list = [...list, added];
     }
-    const added = list.slice(this.list.length);
+    const added = list.slice(this.all.length);
     this.edit(list);
     return added.map((point) => point.id);
   }
 
   // Add points as a file has them, in one edit. They replace those of the same names.
   take(points) {
-    const list = [...this.list];
+    const list = [...this.all];
     const ids = new Map(list.map(({ id, name }) => [name, id]));
     for (const { id: name } of points.filter(({ id }) => !ids.has(id))) {
       this.taken.add(name);
       ids.set(name, unique());
     }
-    for (const { id: name, lines = [], ...rest } of points) {
+    for (const { id: name, places: labels, lines = [], ...rest } of points) {
       const k = list.findIndex((point) => point.name === name);
       const ends = lines.map((end) => ids.get(end)).filter(Boolean);
-      list[k < 0 ? list.length : k] = { colour: list[k]?.colour ?? this.colour(list), ...rest, id: ids.get(name), name, lines: ends };
+      list[k < 0 ? list.length : k] = this.placed({ colour: list[k]?.colour ?? this.colour(list), ...rest, id: ids.get(name), name, labels, lines: ends });
     }
     this.edit(list);
   }
 
+  // The point of this name, if it is shown.
   find(name) {
     return this.list.find((point) => point.name === name);
   }
 
   change(id, how) {
-    this.edit(this.list.map((point) => (point.id === id ? how(point) : point)));
+    this.edit(this.all.map((point) => (point.id === id ? how(point) : point)));
   }
 
-  // Give a point other places. path: its track as it is shown.
-  correct(id, places, path) {
+  // Give a point other labels. path: its track as it is shown.
+  correct(id, labels, path) {
     this.change(id, (point) => {
-      const corrected = { ...point, made: false, places };
-      this.pathsOf(corrected).set(this.model, new Track(this.frames, places, path));
+      const corrected = this.placed({ ...point, made: false, labels }, point);
+      this.pathsOf(corrected).set(this.model, new Track(this.frames, corrected.places, path));
       return corrected;
     });
   }
 
   // Whether no point has this name, but for the one with this id.
   free(name, id = null) {
-    const owner = this.find(name) ?? this.list.find(({ continues }) => continues === name && this.unseen.includes(name));
-    return owner ? owner.id === id : !this.unseen.includes(name);
+    return this.all.every((point) => point.name !== name || point.id === id);
   }
 
   // Give a point another name. Returns false if another point has this name.
@@ -210,10 +235,9 @@ export class Points {
 
   // Change names, groups, lines or colours of some points to those of how(point); their tracks stay.
   restyle(ids, how) {
-    this.edit(this.list.map((point) => {
+    this.edit(this.all.map((point) => {
       if (!ids.has(point.id)) return point;
       const changed = { ...point, ...how(point) };
-      if (this.unseen.includes(point.name)) changed.continues = point.name; // its rows in other frames get the new name too
       this.taken.add(changed.name);
       this.paths.set(changed, this.pathsOf(point));
       return changed;
@@ -221,7 +245,7 @@ export class Points {
   }
 
   remove(ids) {
-    this.edit(this.list.filter((point) => !ids.has(point.id)));
+    this.edit(this.all.filter((point) => !ids.has(point.id)));
   }
 
   pathsOf(point) {

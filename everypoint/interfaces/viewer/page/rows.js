@@ -35,7 +35,7 @@ export class Rows {
   // The tracks with a row: all points of the user, and the chosen tracks of every panel. A saved grid counts once it is edited.
   wanted() {
     const { own, points, marked, replaced, results, shown, under } = this.app;
-    const places = new Map(points.list.map((point) => [point.id, point.places]));
+    const places = new Map(points.list.map((point) => [point.id, point.places.filter(({ guess }) => !guess)]));
     const columns = new Map([null, ...shown].map((preset) => [preset, new Map((results.get(preset) ?? own).ids.map((id, n) => [id, n]))]));
     const rowsOf = (id, presets) => presets
       .filter((preset) => (!preset || results.has(preset)) && columns.get(preset)?.has(id))

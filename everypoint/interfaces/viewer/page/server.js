@@ -2,9 +2,9 @@
 
 const answer = async (response) => {
   if (response.ok) return response;
-  const { error, stopped } = await response.json().catch(() => ({}));
+  const { error, stopped, outdated } = await response.json().catch(() => ({}));
   if (response.status === 404) throw Object.assign(new Error("The server does not know this page. If it was restarted, open the address that it has printed."), { unknown: true });
-  throw Object.assign(new Error(error ?? "This is a bug in everypoint; the terminal shows its traceback."), { stopped });
+  throw Object.assign(new Error(error ?? "This is a bug in everypoint; the terminal shows its traceback."), { stopped, outdated });
 };
 
 // The response; throws an error with the server's message if it refuses.

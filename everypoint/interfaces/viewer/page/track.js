@@ -8,6 +8,7 @@ export class Track {
   // Until parts arrive, the point is where the user has put it, and elsewhere where another path (see readTracks) has it.
   constructor(frames, places, before = null) {
     Object.assign(this, { frames, first: 0, step: 1, have: 0, changes: 0, truth: -1 });
+    this.covered = places.filter(({ covered }) => covered).map(({ t }) => t); // the frame of a guess that is labelled as occluded
     this.xy = new Float32Array(2 * frames).fill(NaN);
     this.seen = new Uint8Array(frames);
     this.state = new Uint8Array(frames);
@@ -18,9 +19,9 @@ export class Track {
       this.state[t] = Number.isNaN(this.xy[2 * t]) ? UNKNOWN : DRAFT;
     }
     for (const { t, until } of places) if (until > t) this.seen.fill(0, t, until + 1);
-    for (const { t, x, y, visible } of places) {
+    for (const { t, x, y, visible, covered } of places) {
       if (x !== null) this.xy.set([x, y], 2 * t);
-      this.seen[t] = Number(visible);
+      this.seen[t] = Number(visible && !covered);
       if (!Number.isNaN(this.xy[2 * t])) this.state[t] = DRAFT;
     }
   }
@@ -45,7 +46,7 @@ export class Track {
       const t = first + k;
       if (!final && this.state[t] === FINAL) continue;
       this.xy.set(xy.subarray(2 * k, 2 * k + 2), 2 * t);
-      this.seen[t] = seen[k];
+      this.seen[t] = this.covered.includes(t) ? 0 : seen[k];
       this.state[t] = final ? FINAL : DRAFT;
     }
   }

@@ -2,6 +2,7 @@
 
 import { Document } from "./document.js";
 import { Follower } from "./follow.js";
+import { Guesses } from "./guesses.js";
 import { Images } from "./images.js";
 import { Camera, Panel } from "./panel.js";
 import { readTracks } from "./player.js";
@@ -30,9 +31,9 @@ export class Videos {
     app.depth = history.state?.depth ?? false;
     this.opened = new Map(); // number of a video -> what it needs to be shown again as it was
     addEventListener("pagehide", () => this.flush({ keepalive: true }));
-    addEventListener("beforeunload", (event) => { if (this.unsafe) event.preventDefault(); });
+    addEventListener("beforeunload", (event) => { if (this.unsafe && !this.renewing) event.preventDefault(); });
     document.addEventListener("visibilitychange", () => app.document?.plan(0));
-    for (const button of $("notices").querySelectorAll("button")) button.addEventListener("click", () => { button.parentElement.hidden = true; });
+    for (const button of $("notices").querySelectorAll("button[aria-label]")) button.addEventListener("click", () => { button.parentElement.hidden = true; });
     addEventListener("resize", () => { if (app.about) this.arrange(); });
   }
 
@@ -90,17 +91,19 @@ export class Videos {
   async start(number, about) {
     const { app } = this;
     const [truth, saved, state] = await Promise.all([
-      get(`videos/${number}/truth`), get(`videos/${number}/opening`), post(`videos/${number}/document`, {}).then((answer) => answer.json()),
+      get(`${about.address}/truth`), get(`${about.address}/opening`), post(`${about.address}/document`, {}).then((answer) => answer.json()),
     ]);
     if (this.opening !== number) return;
     this.leave();
-    const images = (kind, suffix, held) => new Images(about.frames, (t) => `videos/${number}/${kind}/${t}.${suffix}`, app.draw, app.refused, held);
+    const images = (kind, suffix, held) => new Images(about.frames, (t) => `${about.address}/${kind}/${t}.${suffix}`, app.draw, app.refused, held);
     const last = about.frames - 1;
     const { t = 0, between = [0, last], study: curves, hidden } = this.opened.get(number)?.view ?? saved.kept ?? {};
-    const points = new Points(about.frames, app.edited, saved.made);
+    const earlier = this.opened.get(number)?.address === about.address ? this.opened.get(number) : null;
+    const guesses = earlier?.guesses ?? new Guesses(about, !about.presets.length); // a run has left such points out
+    const points = new Points(about, guesses, app.edited, saved.made);
     const study = new Study(app, points, curves);
     Object.assign(app, {
-      video: number, about, tool: "point", followed: 0, t, first: between[0], last: between[1], camera: new Camera(about.size),
+      video: number, about, length: saved.length, tool: "point", followed: 0, t, first: Math.min(between[0], last), last: Math.min(between[1], last), camera: new Camera(about.size),
       frames: images("frames", "jpg"), exact: images(about.shrunk ? "originals" : "frames", "png", EXACT),
       shown: [], panels: [], under: null, results: new Map(), truth: truth && readTracks(truth), marked: new Set(), points, study, cuts: [], stuck: null,
       follower: new Follower((signal) => this.ask(signal), (answer) => this.hear(answer), app.failed),
@@ -134,19 +137,29 @@ export class Videos {
     app.showDepth(app.depth && shown.some((name) => about.depths?.includes(name)));
     this.remember();
     await this.showPresets(shown);
-    if (!this.opened.has(number) && !preset) this.carry(points).catch(app.failed);
   }
 
-  // Let saved points that have no place in these frames go on from the frames in which they have one.
-  async carry(points) {
-    const { app } = this;
-    if (points.unseen.every((name) => points.find(name))) return;
-    app.say("Tracking the saved points to these frames …");
-    const { points: found, note } = await get(app.address("/carried"));
-    if (app.points !== points) return;
-    const missing = found.filter(({ id }) => !points.find(id));
-    if (missing.length) points.take(missing);
+  // Show the points that have no visible label in the open frames where tracking them from their labels leads.
+  async carry() {
+    const { app, app: { points } } = this;
+    const wanted = points.all.filter(points.guesses.lacks);
+    if (!wanted.length || this.carrying === points) return;
+    this.carrying = points;
+    if (wanted.some(({ places }) => !places.length)) app.say("Tracking the saved points to these frames …");
+    const sent = { points: wanted.map(({ name, labels }) => ({ id: name, places: labels })) };
+    const { guesses, note } = await post(app.address("/carried"), sent).then((answer) => answer.json(), (error) => ({ guesses: [], note: error.message }));
+    points.guess(wanted, new Map(guesses));
+    if (this.carrying === points) this.carrying = null;
+    if (app.points !== points) return; // another video was opened
     app.say(note);
+    app.synced(app.document.state);
+  }
+
+  // Load the page again, with the results as they are now. The server has all edits by then, and keeps them.
+  async renew() {
+    await this.app.document.queue;
+    this.renewing = true;
+    location.reload();
   }
 
   // Remember the video that was shown until now.
@@ -157,7 +170,7 @@ export class Videos {
     this.flush();
     app.follower.stop();
     app.document.close();
-    this.opened.set(app.video, { view: this.state, document: app.document });
+    this.opened.set(app.video, { view: this.state, document: app.document, address: app.about.address, guesses: app.points.guesses });
   }
 
   // ------------------------------------------------------------------------------------------------- tracks
@@ -179,6 +192,7 @@ export class Videos {
   hear(answer) {
     const { app } = this;
     if (answer?.error && answer.error !== app.stuck) app.failed(new Error(answer.error));
+    for (const [model, reason] of Object.entries(answer?.failures ?? {})) this.withdrawModel(model, reason).catch(app.failed);
     app.stuck = answer?.error ?? null;
     app.step = { percent: answer?.percent, prepared: answer?.prepared };
     app.heard();
@@ -271,12 +285,26 @@ export class Videos {
   withdraw(preset, error) {
     const { app, app: { about } } = this;
     if (error.unreached || error.unknown) throw error;
+    if (error.outdated) return this.renew();
     about.presets = about.presets.filter(({ name }) => name !== preset);
-    about.problems = [...about.problems ?? [], `${preset} is not shown: ${error.message}`];
-    app.notice("damaged", about.problems.join("\n"));
+    this.addProblem(`${preset} is not shown: ${error.message}`);
     this.listPresets();
     const others = app.shown.filter((name) => name !== preset);
     return this.showPresets(others.length ? others : about.presets.slice(0, 1).map(({ name }) => name));
+  }
+
+  // Let the exact tracker answer in the panel of a model that cannot.
+  withdrawModel(model, reason) {
+    const { app, app: { about } } = this;
+    about.models = about.models.filter((name) => name !== model);
+    this.addProblem(`${about.tracker} tracks your clicks in the panel of ${model}: ${reason}`);
+    return this.showPresets(app.shown);
+  }
+
+  addProblem(text) {
+    const { app, app: { about } } = this;
+    about.problems = [...about.problems ?? [], text];
+    app.notice("damaged", about.problems.join("\n"));
   }
 
   listPresets() {

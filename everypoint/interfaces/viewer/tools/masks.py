@@ -14,7 +14,7 @@ from everypoint.applications.segmentation.follow import Follower, Ways, reusable
 from everypoint.applications.segmentation.objects import Objects
 from everypoint.applications.segmentation.prompts import Marked
 from everypoint.applications.segmentation.segment import each_mask
-from everypoint.applications.segmentation.stored import file_of, kept_masks, load_masks, save_masks
+from everypoint.applications.segmentation.stored import file_of, kept_masks, save_masks
 from everypoint.base.artifacts import atomic
 from everypoint.data.marks.mark import Mark
 from everypoint.errors import InputError
@@ -47,11 +47,12 @@ class Shown:
 
 
 def _listed_in(listing: Path) -> list[Shown]:
-    """The objects that a run has stored, without their marks."""
+    """The objects that a run has stored, without their marks. Those whose masks cannot be read are left out."""
     rows, folder = atomic.read_json(listing)["objects"], listing.with_name("stored")
     return [
-        Shown(Marked(row["number"], row["name"], {}), row["file"], load_masks(folder / row["file"]), final=True)
+        Shown(Marked(row["number"], row["name"], {}), row["file"], masks, final=True)
         for row in rows
+        if (masks := kept_masks(folder / row["file"]))
     ]
 
 

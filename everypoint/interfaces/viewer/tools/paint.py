@@ -4,7 +4,8 @@ import contextlib
 import functools
 import secrets
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from everypoint.applications.propagate.layers import Layer, rendered
@@ -14,7 +15,6 @@ from everypoint.data.video.masks import PALETTE
 from everypoint.errors import InputError
 from everypoint.interfaces.viewer.document.paint_folder import layer_of
 from everypoint.interfaces.viewer.kept import Kept
-from everypoint.interfaces.viewer.models import models_of
 from everypoint.interfaces.viewer.tasks import Task, Tasks, step, wait_for
 from everypoint.interfaces.viewer.tools.objects import ObjectTool
 from everypoint.interfaces.viewer.tracking.board import runs
@@ -53,6 +53,7 @@ class PaintTool:
         meta: VideoMeta,
         *,
         work: Work,
+        models: Mapping[str, Path],
         tasks: Tasks,
         footage: Callable[[], Footage],
         kept: Kept,
@@ -66,7 +67,6 @@ class PaintTool:
         self._footage = footage
         self._kept = kept
         self._objects = objects
-        models = models_of(video)
         self._path = models.get(PRESET) or next(iter(models.values()), kept.folder / f"{PRESET}.pt")
         self._lock = threading.Lock()
         self._clip: Clip | None = None

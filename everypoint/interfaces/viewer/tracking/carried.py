@@ -33,7 +33,7 @@ def with_kept(file: Path, saved: dict[str, list[Place]], meta: VideoMeta) -> dic
         kept = atomic.load_npz(file)
         frames, xy = kept["frames"], kept["xy"]
         for n, (name, key) in enumerate(zip(kept["ids"].tolist(), kept["keys"].tolist(), strict=True)):
-            if _key([place for place in saved.get(name, ()) if frames[0] <= place.t <= frames[-1]]) == key:
+            if name in saved and _key(saved[name]) == key:
                 known[name] += [
                     Place(int(frames[t]), *xy[t, n].tolist()) for t in np.flatnonzero(np.isfinite(xy[:, n, 0]))
                 ]
@@ -65,9 +65,7 @@ def carried(entry: Entry, meta: VideoMeta, known: dict[str, Place]) -> dict[str,
                 if arrived.t == target - first:
                     xy = geometry.tracks_to_original(arrived.xy, size, meta.original_size).tolist()
                     found |= {names[row]: Place(target, *xy[k]) for k, row in enumerate(rows) if arrived.visible[k]}
-    return {
-        name: found[name]._replace(t=(found[name].t - meta.start) // meta.stride) for name in known if name in found
-    }
+    return found
 
 
 def _target(t: int, meta: VideoMeta) -> int:

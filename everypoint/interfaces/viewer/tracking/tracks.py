@@ -4,7 +4,7 @@ import contextlib
 import dataclasses
 import tempfile
 import threading
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 
@@ -13,15 +13,19 @@ import numpy as np
 from everypoint.base.artifacts.stored_dense import Dense, load_dense
 from everypoint.base.artifacts.stored_tracks import Tracks, describe
 from everypoint.base.artifacts.video import VideoMeta
+from everypoint.base.host.worker import Worker
 from everypoint.base.track_arrays import TracksWithError, concatenate_tracks
 from everypoint.config.tracking.draft import DraftOptions
+from everypoint.data.points.queries_csv import Place
 from everypoint.data.video.frame_cache import FrameCache
 from everypoint.data.video.sidecars import used_frames
 from everypoint.data.video.sources.discover import Entry
-from everypoint.errors import ArtifactError, InputError
+from everypoint.errors import ArtifactError
+from everypoint.interfaces.viewer.document.frames_in_use import in_use
 from everypoint.interfaces.viewer.document.items import Marked
 from everypoint.interfaces.viewer.kept import Kept, identity
-from everypoint.interfaces.viewer.models import Answering, models_of
+from everypoint.interfaces.viewer.models import Answering
+from everypoint.interfaces.viewer.run_results import RunResults
 from everypoint.interfaces.viewer.scan import Scan
 from everypoint.interfaces.viewer.tools.objects import ObjectTool
 from everypoint.interfaces.viewer.tracking.board import Board, is_anchored, key_of
@@ -50,6 +54,7 @@ class PointTracks:
         frames: FrameCache,
         *,
         scan: Scan,
+        run: RunResults,
         config: Callable[[], Config],
         points: Callable[[], Iterable[Marked]],
         kept: Kept,
@@ -60,6 +65,7 @@ class PointTracks:
         self._frames = frames
         self._meta = frames.meta
         self._scan = scan
+        self._run = run
         self._config = config
         self._points = points
         self._kept = kept
@@ -67,6 +73,7 @@ class PointTracks:
         self._start = start
         self._lock = threading.Lock()
         self._followed: Followed | None = None
+        self._on_screen: dict[str, list[Place]] = {}  # the places of the points that the page has asked for, by id
         self._answering: dict[str, Answering] = {}
         self._colours: dict[str, tuple[threading.Lock, dict[int, Colours]]] = {}  # by model, of its last two frames
         self.cuts: list[int] = self._meta.cuts  # as far as they are known
@@ -101,11 +108,17 @@ class PointTracks:
         )
         video = dataclasses.replace(self._video, cache=self._kept.flows)
         settings = {"video": video.to_json(), "masks": list(objects.packed.items()) if objects else []}
-        return Followed(board, drafts, self._kept, lambda: self._start(settings), key)
+
+        def start() -> Worker:
+            self._run.check_frames()  # which its process opens again
+            return self._start(settings)
+
+        return Followed(board, drafts, self._kept, start, key)
 
     def news(self, asked: Sequence[tuple[Marked, int]], look: int, within: range, wait: float) -> list[News]:
         """See :meth:`Followed.news`. Each point comes with the number of its updates that the page has."""
         followed, marked = self.followed, [point for point, _ in asked]
+        self._on_screen |= {point.id: point.places for point in marked}
         on_objects = self._on_objects(marked)
         frames = on_objects.frames_needed(followed.board, within, self.cuts)
         wanted = [Asked(point.places, have) for point, have in asked]
@@ -120,7 +133,7 @@ class PointTracks:
 
     def _anchored(self, marked: Sequence[Marked]) -> list[str]:
         """The keys of the document's anchored points, which are tracked together. ``marked`` may have newer places."""
-        points = {point.id: point for point in (*self._points(), *marked)}
+        points = {point.id: point for point in (*in_use(list(self._points()), self._meta), *marked) if point.places}
         return sorted(filter(is_anchored, {key_of(point.places) for point in points.values()}))
 
     def _on_objects(self, marked: Sequence[Marked]) -> PointsOnObjects:
@@ -131,9 +144,7 @@ class PointTracks:
         footage = self._scan.result()  # clicks must not wait for it behind the lock
         with self._lock:
             if preset not in self._answering:
-                if (path := models_of(self._video).get(preset)) is None:
-                    raise InputError(f"{self._video.name} has no model of {preset}", cure="click the point again")
-                self._answering[preset] = Answering(footage, path)
+                self._answering[preset] = Answering(footage, self._run.model(preset))
             return self._answering[preset]
 
     def by_models(self, marked: Sequence[Marked]) -> dict[int, TracksWithError]:
@@ -217,13 +228,16 @@ class PointTracks:
         """The file with the tracks at the last saving, which all ranges of the video share."""
         return Kept(identity(cast(Entry, self._video.entry).path), 0).folder / "saved.npz"
 
-    def keep_saved(self, marked: Sequence[Marked]) -> None:
-        """Write the current tracks of the points that are being saved to :attr:`saved_tracks`."""
-        if marked and self._followed:
-            start, stride = self._meta.start, self._meta.stride
-            places = [[place._replace(t=start + place.t * stride) for place in point.places] for point in marked]
-            rows = self._followed.board.rows(key_of(point.places) for point in marked)
+    def keep_saved(self, points: Mapping[str, Marked]) -> None:
+        """Write the current tracks of the document's points, by key, to :attr:`saved_tracks`.
+
+        A point without a label in these frames has the track from which the page shows it, if any.
+        """
+        labelled = zip(points, in_use(list(points.values()), self._meta), strict=True)
+        shown = {key: point.places or self._on_screen.get(key.removeprefix("point:")) for key, point in labelled}
+        tracked = {key: places for key, places in shown.items() if places}
+        if tracked and self._followed:
+            rows = self._followed.board.rows(map(key_of, tracked.values()))
             xy = np.where(rows.visible[..., None], rows.tracks, np.nan)
-            keep_saved(
-                self.saved_tracks, used_frames(self._meta), xy, dict(zip((of.id for of in marked), places, strict=True))
-            )
+            labels = {points[key].id: points[key].places for key in tracked}
+            keep_saved(self.saved_tracks, used_frames(self._meta), xy, labels)

@@ -16,7 +16,7 @@ from everypoint.pipeline.clip.opening import frames_for
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.stages.framework.declaration import Role, Stage
 
-VERSION = 4
+VERSION = 5
 
 
 def run(

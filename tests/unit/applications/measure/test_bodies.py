@@ -8,8 +8,9 @@ import yaml
 
 from everypoint.base.artifacts.points import Role
 from everypoint.base.artifacts.video import VideoMeta
-from everypoint.data.points.queries_csv import Place, write_tracks
+from everypoint.data.points.queries_csv import Place
 from everypoint.data.points.roles import roles_in
+from everypoint.data.points.saving import write_tracks
 from everypoint.data.points.table import Sheet
 from everypoint.errors import InputError
 from tests.unit.applications.measure.made import tracks_of

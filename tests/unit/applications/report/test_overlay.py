@@ -1,5 +1,6 @@
 """Overlays: where and how points are drawn, trails, sizes, the encoded file."""
 
+import dataclasses
 from pathlib import Path
 
 import cv2
@@ -122,6 +123,14 @@ def test_the_overlay_says_how_many_of_the_points_it_draws() -> None:
     assert np.array_equal(all_drawn, expected)
     assert overlay._Scene(frames, many, OverlayOptions(max_points=7)).note.strip() == "7 of 50 points"
     assert np.flatnonzero(some.any((0, 2))).max() > 3 * np.flatnonzero(expected.any((0, 2))).max()  # a longer line
+
+
+def test_frames_have_their_numbers_in_the_source() -> None:
+    whole = tracks_of(np.full((80, 1, 2), 1e9), (120, 160))  # out of sight: what remains is the label
+    part = dataclasses.replace(tracks_of(whole.xy[:2], (120, 160)), meta={"start": 76, "stride": 3})
+    expected = list(overlay.overlay_frames(_grey(80, 120, 160), whole, PLAIN))
+    assert np.array_equal(list(overlay.overlay_frames(_grey(2, 120, 160), part, PLAIN)), expected[76::3])
+    assert not np.array_equal(expected[0], expected[76])
 
 
 def test_tracks_of_another_video_are_refused() -> None:

@@ -185,10 +185,10 @@ def test_a_damaged_file_is_named_and_hides_only_itself(tmp_path, damaged):
 
 
 @pytest.mark.slow
-def test_the_files_of_objects_are_linked_and_videos_that_a_copy_lacks_are_named(tmp_path):
+def test_the_files_of_objects_are_linked_and_those_that_a_copy_lacks_are_named(tmp_path):
     frames, tracks = player_files(tmp_path)
     (tmp_path / "objects/masks").mkdir(parents=True)
-    (tmp_path / "objects/objects.csv").touch()
+    (tmp_path / "objects/objects.csv").write_text("object,t\n")
     for name in ("overlay.mp4", "trails.mp4", "objects/masks/video.mp4"):
         encode(tmp_path / name, np.load(frames), "-c:v", "libx264", "-pix_fmt", "yuv420p")
     made = PresetReport(tracks=tracks, overlay=tmp_path / "overlay.mp4", trails=tmp_path / "trails.mp4")
@@ -199,6 +199,12 @@ def test_the_files_of_objects_are_linked_and_videos_that_a_copy_lacks_are_named(
         page = chromium.new_page()
         page.goto((tmp_path / "report.html").as_uri())
         expect(page.locator(".alert")).to_have_text(
-            "These videos are missing beside this page, or damaged: overlay.mp4."
+            "These files are missing beside this page, or damaged: overlay.mp4."
         )
         expect(page.locator(".numbers a")).to_have_text(["objects.csv", "masks", "tracks.npz", "trails.mp4"])
+        (tmp_path / "alone").mkdir()
+        page.goto(shutil.copy(tmp_path / "report.html", tmp_path / "alone" / "report.html").as_uri())
+        for name in ("objects/objects.csv", "objects/masks,", "tracks.npz", "trails.mp4"):
+            expect(page.locator(".alert")).to_contain_text(name)
+        expect(page.locator(".numbers a, video")).to_have_count(0)
+        expect(page.locator(".player canvas")).to_be_visible()

@@ -19,7 +19,7 @@ def test_other_rows_and_columns_and_the_form_of_the_file_stay(read, tmp_path):
     read((text + "d;4;7;8;neu\n").encode("cp1252"))
     after = [first, second._replace(object="=B"), Mark("e", 5, 1.125, 2), Mark("e", 9, ends=True)]
     assert update_marks(tmp_path / "clip.objects.csv", before, after, META).read_text("cp1252").splitlines() == [
-        *("Versuch", "Name;Frame;X;Y;Notiz;ends", "Bär;0;1,50;2;groß;", "'=B;2;3;4;alt;0"),
+        *("Versuch", "Name;Frame;X;Y;Notiz;ends", "Bär;0;1,50;2;groß;", "'=B;2;3;4;alt;"),
         *("d;4;7;8;neu;", "e;5;1,1250;2;;0", "e;9;;;;1"),
     ]
 
@@ -28,7 +28,15 @@ def test_a_detectors_table_is_converted_with_its_own_columns_and_kept(read, tmp_
     before = read(text := "frame,track_id,left,top,w,h,score\n" + "".join(DETECTED))
     lines = update_marks(tmp_path / "clip.objects.csv", before, before[1:], META).read_text().splitlines()
     assert lines[:2] == ["object,t,x,y,inside,x2,y2,answer,track_id,score,ends", "1,3,5,5,1,14,14,1,1,0.9,0"]
-    assert (tmp_path / "clip.objects.csv.before").read_text() == text
+    assert (tmp_path / "clip.objects.csv").read_text() == text
+    assert read_marks(tmp_path / "clip.objects.edited.csv") == before[1:]
+
+
+def test_a_new_name_changes_no_other_byte(read, tmp_path):
+    text = '"object", t, x, y, note\r\n"a", 0, 1.50, 2.0,"one"\r\n\r\n"b", 2, 3, 4, two'
+    first, second = before = read(text.encode())
+    path = update_marks(tmp_path / "clip.objects.csv", before, [first._replace(object="dog"), second], META)
+    assert path.read_bytes() == text.replace('"a"', '"dog"').encode()
 
 
 def test_deleted_marks_of_another_program_do_not_come_back(read, tmp_path):

@@ -11,8 +11,9 @@ from everypoint.__main__ import main
 from everypoint.base.artifacts.points import Role
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.points.formats import sleap
-from everypoint.data.points.queries_csv import Place, places_of, queries_of, writable_file, write_tracks
+from everypoint.data.points.queries_csv import Place, places_of, queries_file, queries_of
 from everypoint.data.points.reading import read_labels
+from everypoint.data.points.saving import write_tracks
 from everypoint.data.points.units import names_a_length
 from everypoint.data.video.sources.discover import only_entry
 from everypoint.errors import InputError
@@ -239,7 +240,7 @@ def test_an_slp_beside_its_video_counts_unless_it_has_only_predictions(tmp_path,
     file = project(tmp_path / "clip.slp", ("v.mp4", 1, "", 3, False))
     assert only_entry(video).queries == file
     before = file.read_bytes()
-    write_tracks(writable_file(only_entry(video), META), META, {"ear": [Place(3, 4, 5)]})
+    write_tracks(file, META, {"ear": [Place(3, 4, 5)]}, entry=only_entry(video))
     assert (tmp_path / "clip.queries.csv").read_text() == "t,x,y,id,visible\n1,3.5,5.5,nose,1\n3,4,5,ear,1\n"
     assert (only_entry(video).queries.name, file.read_bytes()) == ("clip.queries.csv", before)
 
@@ -360,13 +361,14 @@ def test_frames_from_1(read, caplog):
 
 
 @pytest.mark.slow_repeats
-@pytest.mark.parametrize("text", [LABELLED, STACK, IN_UNITS[0][0], "id,frame (from 1),x,y\na,1,3,4\n"])
+@pytest.mark.parametrize("text", [LABELLED, STACK, IN_UNITS[0][0], "track,t,y,x\na,1,3,4\n"])
 def test_saving_a_point_moves_no_other_and_keeps_the_original(read, video, text):
     before = read(text, CALIBRATED)
-    file = writable_file(only_entry(video), CALIBRATED)
-    write_tracks(file, CALIBRATED, {"new": [Place(3, 4, 5)]})
+    entry = only_entry(video)
+    file = write_tracks(entry.queries, CALIBRATED, {"new": [Place(3, 4, 5)]}, entry=entry)
+    assert file == only_entry(video).queries == queries_file(entry) == video.with_name("clip.queries.edited.csv")
     assert read(file, CALIBRATED) == before | {"new": [(3, 4, 5)]}
-    assert file.with_name("clip.queries.csv.before").read_text() == text
+    assert entry.queries.read_text() == text
 
 
 def test_a_colour_that_is_none_is_named(read, caplog):

@@ -7,8 +7,9 @@ import pytest
 
 from everypoint.__main__ import main
 from everypoint.base.artifacts.points import Role
-from everypoint.data.points.queries_csv import Place, places_of, write_tracks
+from everypoint.data.points.queries_csv import Place, places_of
 from everypoint.data.points.reading import read_labels
+from everypoint.data.points.saving import write_tracks
 from tests.unit.data.points.test_formats import META
 from tests.unit.interfaces.viewer import made
 

@@ -14,8 +14,9 @@ import everypoint
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.marks.mark import Mark
 from everypoint.data.marks.reading import read_marks
-from everypoint.data.points.queries_csv import Place, places_of, writable_file, write_tracks
+from everypoint.data.points.queries_csv import Place, places_of
 from everypoint.data.points.reading import read_labels
+from everypoint.data.points.saving import write_tracks
 from everypoint.data.video.annotations import load_annotations
 from everypoint.data.video.sources.discover import only_entry
 from everypoint.errors import ConfigError, InputError
@@ -183,8 +184,9 @@ def test_an_edit_of_a_marked_row_counts(tmp_path):
     video = made.make_video(tmp_path / "clip")
     (tmp_path / "clip.queries.csv").write_text("t,id,x,y,occluded\n0,a,10,20,0\n5,a,12,20,1\n7,a,14,20,1\n")
     places = [Place(0, 10, 20), Place(5, 30, 20), Place(7, 14, 20, False)]
-    write_tracks(path := writable_file(only_entry(video), META), META, {"a": places})
+    path = write_tracks(only_entry(video).queries, META, {"a": places})
     assert places_of(read_labels(path, META)) == {"a": places}
+    assert path.read_text() == "t,id,x,y,occluded\n0,a,10,20,0\n5,a,30,20,0\n7,a,14,20,1\n"
 
 
 def test_a_point_that_the_stride_skips_is_refused():

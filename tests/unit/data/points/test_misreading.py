@@ -10,8 +10,9 @@ import pytest
 
 from everypoint.__main__ import main
 from everypoint.base.artifacts.points import Role
-from everypoint.data.points.queries_csv import Place, places_of, writable_file, write_tracks
+from everypoint.data.points.queries_csv import Place, places_of
 from everypoint.data.points.reading import read_labels
+from everypoint.data.points.saving import write_tracks
 from everypoint.data.video.sources.discover import only_entry
 from everypoint.errors import InputError
 from tests.unit.data.points.test_formats import CALIBRATED, LABELLED, META, project, read, sleap_io, video  # noqa: F401
@@ -180,9 +181,9 @@ def test_a_node_that_is_not_visible_is_occluded_without_a_position(tmp_path, par
 def test_only_the_rows_of_this_video_count(read, video):
     text = "video,t,x,y,id\nother.mp4,1,9,9,a\nday/Clip.mp4,1,3,4,a\n,2,5,6,a\n"
     assert read(text) == {"a": [(1, 3, 4), (2, 5, 6)]}
-    write_tracks(file := writable_file(only_entry(video), META), META, {"b": [Place(3, 4, 5)]})
+    file = write_tracks(only_entry(video).queries, META, {"b": [Place(3, 4, 5)]}, entry=only_entry(video))
     assert read(file) == {"a": [(1, 3, 4), (2, 5, 6)], "b": [(3, 4, 5)]}
-    assert file.with_name("clip.queries.csv.before").read_text() == text
+    assert file.read_text() == text + "day/Clip.mp4,3,4,5,b\n"
     with pytest.raises(InputError, match="has no labels of clip"):
         read("File name,t,x,y\nclip.v2.mp4,1,9,9\n")
     assert read("file,video_idx,t,x,y,id\n7.png,0,1,3,4,a\n") == {"a": [(1, 3, 4)]}
@@ -321,7 +322,7 @@ def test_other_xml_is_refused(read, tmp_path, text):
 
 def test_an_xls_is_read_if_it_is_text_and_saved_as_csv(read, tmp_path, video):
     file = written(tmp_path / "clip.queries.xls", "t\tx\ty\tid\n1\t3\t4\ta\n")
-    write_tracks(writable_file(only_entry(video), META), META, {"b": [Place(3, 4, 5)]})
+    write_tracks(file, META, {"b": [Place(3, 4, 5)]}, entry=only_entry(video))
     assert read(tmp_path / "clip.queries.csv") == {"a": [(1, 3, 4)], "b": [(3, 4, 5)]}
     file.write_bytes(b"\xd0\xcf\x11\xe0\0\0")
     with pytest.raises(InputError, match="it is a workbook"):

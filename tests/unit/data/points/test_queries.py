@@ -6,13 +6,15 @@ import logging
 import numpy as np
 import pytest
 
-from everypoint.data.points.queries_csv import Place, queries_file, queries_of, write_tracks
+from everypoint.data.points.queries_csv import Place, queries_file, queries_of
 from everypoint.data.points.reading import read_labels
+from everypoint.data.points.saving import write_tracks
 from everypoint.data.points.table import MOST_MB
-from everypoint.data.video.sources.discover import Entry, discover
+from everypoint.data.video.sources.discover import Entry, discover, only_entry
 from everypoint.errors import InputError
 from tests.unit.data.video.clips import encode, pattern
 from tests.unit.data.video.test_sidecars import META, sequence
+from tests.unit.interfaces.viewer import made
 
 __all__ = ["sequence"]  # a fixture
 
@@ -212,14 +214,14 @@ def test_further_rows_of_a_track_are_corrections(tmp_path, sequence):
 def test_written_tracks_keep_other_rows_and_columns(tmp_path, sequence):
     text = 'label,t,x,y\n=1+1,2,1,2\n"two, three",5,3,4\nunused,3,7,8\n'
     entry = with_queries(sequence, tmp_path, text)
-    write_tracks(entry.queries, META, {"3": [Place(1, 3.3, 4), Place(2, visible=False)], "new": [Place(0, 0.1, 24)]})
+    write_tracks(entry.queries, META, {"3": [Place(5, 3.3, 4), Place(8, visible=False)], "new": [Place(2, 0.1, 24)]})
     assert entry.queries.read_text().splitlines() == [
         "label,t,x,y,id,visible",
-        "=1+1,2,1,2,2,",
-        '"two, three",5,3.3,4,3,1',
+        "=1+1,2,1,2,,",
+        '"two, three",5,3.3,4,,',
         ",8,,,3,0",
         "unused,3,7,8,4,",
-        ",2,0.1,24,new,1",
+        ",2,0.1,24,new,",
     ]
     queries, ids, corrections = read_queries_csv(entry, META)
     assert ids == ["2", "3", "new"]
@@ -242,7 +244,7 @@ def test_what_is_written_again_is_undone(tmp_path, sequence):
 
 def test_the_first_place_written_is_the_query(tmp_path, sequence):
     entry = with_queries(sequence, tmp_path, "t,x,y,id\n2,1,2,a\n5,3,4,a\n")
-    write_tracks(entry.queries, META, {"a": [Place(2, 5, 6), Place(0, 1, 2)]})
+    write_tracks(entry.queries, META, {"a": [Place(8, 5, 6), Place(2, 1, 2)]})
     assert read_queries_csv(entry, META)[0].tolist() == [[2, 5, 6]]
 
 
@@ -303,9 +305,37 @@ def test_a_new_file_is_found_by_the_next_run(tmp_path, sequence):
 def test_a_spreadsheets_table_keeps_its_form_when_tracks_are_written(tmp_path, sequence):
     text = "Mice\nframe;x;y;name\n2;30,5;20;\u00d6hr\n"
     entry = with_queries(sequence, tmp_path, text.encode("cp1252"))
-    write_tracks(entry.queries, META, {"new": [Place(1, 3.25, 4)]})
-    assert entry.queries.read_bytes().decode("cp1252") == (
-        "Mice\nframe;x;y;name;visible\n2;30,5;20;\u00d6hr;\n5;3,25;4;new;1\n"
-    )
-    write_tracks(entry.queries, META, {"\u9f3b": [Place(1, 5, 5)]})  # which Windows-1252 cannot write
-    assert read_queries_csv(entry, META)[1] == ["\u00d6hr", "new", "\u9f3b"]
+    write_tracks(entry.queries, META, {"new": [Place(5, 3.25, 4)]})
+    saved = entry.queries.read_bytes()
+    assert saved.decode("cp1252") == text + "5;3,25;4;new\n"
+    beside = write_tracks(entry.queries, META, {"\u9f3b": [Place(5, 5, 5)]})  # which Windows-1252 cannot write
+    assert entry.queries.read_bytes() == saved
+    assert beside.read_text("utf-8-sig") == text + "5;3,25;4;new\n5;5;5;\u9f3b\n"
+    assert queries_file(entry) == beside
+
+
+@pytest.mark.parametrize(
+    ("text", "places", "expected"),
+    [
+        ("t,x,y,id,confidence\n0,1,2,a,.9\n1,3,4,a,.5\n", [Place(1, 5, 4)], "0,1,2,a,.9\n1,5,4,a,1\n"),
+        ("t,x,y,id,absent\n0,1,2,a,No\n1,0,0,a,Yes\n", [Place(1, 5, 4, False)], "0,1,2,a,No,\n1,5,4,a,No,0\n"),
+        ("t,x,y,id,status\n0,1,2,a,grooming\n", [Place(1, visible=False)], "0,1,2,a,grooming\n1,,,a,occluded\n"),
+        ("t,x,y,id,visible\n1,,,a,0\n0,1,2,a,1\n", [Place(1, 5, 4)], "0,1,2,a,1\n1,5,4,a,1\n"),
+        ("source_frame,x,y,id,confidence\n0,1,2,a,.1\n", [Place(1, 5, 4)], "0,1,2,a,1\n1,5,4,a,1\n"),
+        ("t;x;y;id\n0;1,0;2;a;;\n\n", [Place(1, 1.125, 4)], "0;1,0;2;a;;\n1;1,1250;4;a\n\n"),
+    ],
+    ids=["unsure", "absent", "status", "before the query", "picked from tracks", "decimal comma"],
+)
+def test_a_correction_is_written_in_the_tables_own_terms(tmp_path, text, places, expected):
+    (path := tmp_path / "a.csv").write_text(text)
+    assert write_tracks(path, META, {"a": [Place(0, 1, 2), *places]}) == path
+    assert path.read_text().partition("\n")[2] == expected
+
+
+def test_an_edit_that_would_change_how_other_rows_are_read_is_saved_beside(tmp_path):
+    entry = only_entry(made.make_video(tmp_path / "clip"))
+    (path := tmp_path / "clip.queries.csv").write_text("frame,x,y,id\n1,3,4,a\n12,5,6,a\n")  # all frames, so from 1
+    assert write_tracks(path, META, {"b": [Place(4, 7, 8)]}, entry=entry) == path
+    beside = write_tracks(path, META, {"a": [Place(0, 3, 4)]}, entry=entry)
+    assert path.read_text() == "frame,x,y,id\n1,3,4,a\n12,5,6,a\n5,7,8,b\n"
+    assert beside.read_text() == "t,x,y,id,visible\n0,3,4,a,1\n4,7,8,b,1\n"

@@ -10,10 +10,10 @@ import pytest
 import everypoint
 from everypoint.base.artifacts.points import load_queries, save_queries
 from everypoint.base.artifacts.video import VideoMeta
-from everypoint.data.points.queries_csv import Place, queries_of, write_tracks
+from everypoint.data.points.queries_csv import Place, queries_of
 from everypoint.data.points.reading import read_labels
+from everypoint.data.points.saving import write_tracks
 from everypoint.errors import InputError
-from everypoint.interfaces.viewer.document.files import points_of
 from tests.unit.trackers.live.scenes import sliding
 
 META = VideoMeta("clip", "clip", "", 25.0, 60, 48, 64, 48, 64)
@@ -38,7 +38,7 @@ def test_an_occlusion_hides_exactly_its_frames(rows, expected, tmp_path):
     assert "".join(map(str, found.visible[:, 0].astype(int))) == expected
 
 
-def occluded(path, meta=META):
+def occluded(path, meta):
     corrections = queries_of(read_labels(path, meta), meta)[2]
     firsts = corrections.places[:, 0].astype(int)
     return {t for first, last in zip(firsts, corrections.until, strict=True) for t in range(first, last + 1)}
@@ -54,12 +54,6 @@ def test_a_range_keeps_its_frames_under_any_start_and_stride(tmp_path):
             continue
         path.write_text(f"{HEADER}{free[0]},30,20,a,1,\n{first},,,a,0,{last}\n")
         assert occluded(path, meta) == {n for n, t in enumerate(used) if first <= t <= last}
-        (point,) = points_of(*queries_of(read_labels(path, meta), meta))
-        write_tracks(path, meta, {"a": point.places})
-        assert occluded(path) == set(range(first, last + 1))
-        write_tracks(path, meta, {"a": point.places[:1]})
-        assert occluded(path).isdisjoint(used)
-        assert occluded(path) >= {t for t in range(first, last + 1) if not used[0] <= t <= used[-1]}
 
 
 def test_the_column_is_added_when_it_is_needed_and_ranges_are_stored(tmp_path):

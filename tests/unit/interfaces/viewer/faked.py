@@ -35,7 +35,7 @@ class Faked:
     def __init__(self, frames: int = 12, **state: Any) -> None:
         self.frames, self.speed = frames, STEP if frames < WIDTH else 0.0
         self.state = {"stage": "ready", "frames": frames, "size": [HEIGHT, WIDTH], "fps": 25.0, "presets": []}
-        self.state |= {"tracker": "quick"}
+        self.state |= {"tracker": "quick", "address": "videos/0"}
         self.state |= {"file": "clip.queries.csv", "mask": False, "models": [], "start": 0, "stride": 1} | state
         self.asked: list[dict[str, Any]] = []
         self.doubtful: list[int] = []  # frames
@@ -137,7 +137,7 @@ class Faked:
         sent = await request.json()
         self.document.edit(sent.get("changes", []))
         saved = getattr(self.document, sent["command"])() if "command" in sent else None
-        state = self.document.state(sent.get("since", 0)) | {"saved": saved, "recoverable": self.keeping, "unseen": []}
+        state = self.document.state(sent.get("since", 0)) | {"saved": saved, "recoverable": self.keeping}
         objects = {"rows": [], "followed": self.followed}
         state |= {"cuts": self.cuts}
         return JSONResponse(state | {"objects": objects, "paint": {"rows": {}}, "tasks": self.tasks.state()})
@@ -165,7 +165,7 @@ class Faked:
                 Route(one, lambda _: JSONResponse(self.state)),
                 Route(one + "/frames/{t:int}.{suffix}", self._frame),
                 Route(one + "/truth", lambda _: JSONResponse(None)),
-                Route(one + "/opening", lambda _: JSONResponse({"made": [], "kept": self.kept})),
+                Route(one + "/opening", lambda _: JSONResponse({"made": [], "kept": self.kept, "length": self.frames})),
                 Route(one + "/follow", self._follow, methods=["POST"]),
                 Route(one + "/uncertain", self._uncertain, methods=["POST"]),
                 Route(one + "/kept", self._keep, methods=["POST"]),

@@ -10,6 +10,7 @@ import torch
 from playwright.sync_api import expect
 from starlette.testclient import TestClient
 
+from everypoint.base.artifacts import atomic
 from everypoint.config.presets import load_preset
 from everypoint.interfaces.viewer.server import make_server
 from everypoint.interfaces.viewer.tracking import improving
@@ -17,9 +18,20 @@ from everypoint.interfaces.viewer.videos import find_videos
 from everypoint.motion.files import save_model
 from everypoint.motion.lattice.model import LEVELS
 from tests.browser import until
-from tests.unit.interfaces.viewer import made
+from tests.unit.interfaces.viewer import made, test_page
 from tests.unit.interfaces.viewer.test_page_answers import at, expect_place, page_of
+from tests.unit.interfaces.viewer.test_page_damage import overwrite_start, truncate
 from tests.unit.supervision.long_tracks.made import KINDS
+
+
+def save_falling_model(folder, pixels, near):
+    """A model in which points move down by some pixels per frame, and some columns of its depth are nearer."""
+    options = load_preset("motion-model", {"motion-model": KINDS["motion-model"]}).model
+    model = options.build(made.FRAMES, (made.HEIGHT, made.WIDTH), 0)
+    shifts = model.bijection.levels[2].nodes.data[1, :, :, ::2]  # of y, in a frame of height 2
+    shifts[:] = torch.arange(made.FRAMES)[:, None, None] * (-2 * pixels / (made.HEIGHT - 1) / LEVELS[2][2])
+    model.depth.maps().data[..., near] = -0.5
+    save_model(folder / "optimize" / "cadex-fast" / "model.pt", model)
 
 
 @pytest.fixture
@@ -28,12 +40,7 @@ def results(tmp_path, monkeypatch):
     monkeypatch.setattr(improving, "Clip", made.Moving)
     monkeypatch.setenv("EVERYPOINT_ASSETS", str(tmp_path / "cache"))
     folder = made.make_results(tmp_path / "results", "clip") / "clip"
-    options = load_preset("motion-model", {"motion-model": KINDS["motion-model"]}).model
-    model = options.build(made.FRAMES, (made.HEIGHT, made.WIDTH), 0)
-    shifts = model.bijection.levels[2].nodes.data[1, :, :, ::2]  # of y, in a frame of height 2
-    shifts[:] = torch.arange(made.FRAMES)[:, None, None] * (-2 / (made.HEIGHT - 1) / LEVELS[2][2])
-    model.depth.maps().data[..., :8] = -0.5
-    save_model(folder / "optimize" / "cadex-fast" / "model.pt", model)
+    save_falling_model(folder, pixels=1, near=slice(8))
     shutil.copytree(folder / "tracks" / "quick", folder / "tracks" / "cadex-fast")
     return folder.parent
 
@@ -94,7 +101,7 @@ def test_the_page(window, results):
 @pytest.mark.slow
 def test_a_damaged_model_is_explained_and_playback_goes_on(window, results):
     model = results / "clip/optimize/cadex-fast/model.pt"
-    model.write_bytes(model.read_bytes()[:1000])
+    overwrite_start(model)
     with page_of(window[0].context.browser, results) as page:
         asked = []
         page.on("request", lambda request: "/depth/" in request.url and asked.append(request.url))
@@ -107,13 +114,62 @@ def test_a_damaged_model_is_explained_and_playback_goes_on(window, results):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("damage", [truncate, overwrite_start])
+def test_a_damaged_model_is_named_and_holds_up_no_other_panel(window, results, damage):
+    damage(results / "clip/optimize/cadex-fast/model.pt")
+    with page_of(window[0].context.browser, results) as page:
+        page.locator("#presets button", has_text="cadex-fast").click()
+        expect(page.locator("#panels canvas")).to_have_count(2)
+        page.mouse.click(*test_page.at(page, 20.5, 8.5, panel=1))
+        page.keyboard.press("End")
+        expect_place(page, "point-1", 20.5 + 11 * made.STEP, 8.5)
+        expect(page.locator("#damaged")).to_contain_text("model.pt")
+        expect(page.locator("#damaged")).to_contain_text("quick tracks your clicks in the panel of cadex-fast")
+        expect(page.locator("#panels figure").first).to_contain_text("cadex-fast; clicks and Dense by quick")
+
+
+@pytest.mark.slow
+def test_after_a_run_the_page_offers_the_new_results_and_shows_their_model_depth_and_presets(window, results):
+    def click_goes_to(y):
+        page.keyboard.press("End")
+        page.locator("#rows .name").click()
+        expect_place(page, "point-1", 50.5, y)
+
+    def depth_after(act):
+        with page.expect_response("**/results/cadex-fast/depth/*.png") as answer:
+            act()
+        return answer.value.url, page.request.get(answer.value.url).body()
+
+    clip = results / "clip"
+    with page_of(window[0].context.browser, results) as page:
+        old_address, old_depth = depth_after(lambda: page.keyboard.press("p"))
+        page.locator("#presets button", has_text="quick").click()
+        page.mouse.click(*at(page, 50.5, 8.5))
+        click_goes_to(19.5)
+        expect(page.locator("#outdated")).to_be_hidden()
+
+        save_falling_model(clip, pixels=2, near=slice(8, None))
+        shutil.copytree(clip / "tracks/quick", clip / "tracks/chain")
+        atomic.write_json(clip / "evaluate/quick/metrics.json", {"modes": {"first": {"average_jaccard": 0.75}}})
+        expect(page.locator("#outdated")).to_contain_text("A run has changed these results")
+        expect(page.locator("#presets button")).to_have_text(["cadex-fast", "quick50.0"])
+
+        address, depth = depth_after(page.get_by_role("button", name="Show the new results").click)
+        expect(page.locator("#presets button")).to_have_text(["cadex-fast", "chain", "quick75.0"])
+        assert address.partition("/results/")[0] != old_address.partition("/results/")[0]  # which the browser caches
+        assert depth != old_depth
+        click_goes_to(30.5)  # the unsaved point has stayed
+        expect(page.locator("#outdated")).to_be_hidden()
+
+
+@pytest.mark.slow
 def test_a_comparison_stays_in_the_next_video_that_has_its_presets(window, results):
     shutil.copytree(results / "clip", results / "other")
     made.make_results(results, "plain")
     with page_of(window[0].context.browser, results) as page:
         page.keyboard.press("p")
         expect(page.locator("#panels canvas")).to_have_count(2)
-        with page.expect_response("**/videos/1/results/cadex-fast/depth/0.png"):
+        with page.expect_response("**/videos/1-0/results/cadex-fast/depth/0.png"):
             page.select_option("#video", label="other")
         expect(page.locator("#presets [aria-pressed=true]")).to_have_count(2)
         expect(page.locator("#depth")).to_have_attribute("aria-pressed", "true")

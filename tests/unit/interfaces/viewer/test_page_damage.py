@@ -62,6 +62,59 @@ def test_a_damaged_file_is_named_and_the_rest_shows(visit, results, name, damage
     expect(page.locator("#chosen p")).to_contain_text("point-1  42.0, 20.0")
 
 
+@pytest.mark.parametrize("lacking", [["clip"], ["clip", "other"]], ids=["one video", "all"])
+def test_a_copy_without_frames_shows_the_tracks(visit, results, lacking):
+    shutil.copytree(results / "clip", results / "other")
+    for name in lacking:
+        shutil.rmtree(results / name / "frames")
+    page = visit(results)
+    expect(page.locator("#video option")).to_have_text(["clip", "other"])
+    expect(page.locator("#damaged")).to_contain_text(
+        "frames/video.json is missing, so the frames are read from the video"
+    )
+    page.click("#damaged button")
+    expect(page.locator("#grid")).to_be_visible()
+    page.mouse.click(*at(page, 3, 1))
+    expect(page.locator("#chosen p")).to_contain_text("grid-1  3.0, 1.0")
+    page.keyboard.press("g")
+    page.mouse.click(*at(page, 20, 20))
+    page.keyboard.press("End")
+    expect(page.locator("#chosen p")).to_contain_text("point-1  42.0, 20.0")
+    page.select_option("#video", label="other")  # whose video is not there either
+    expect(page.locator("#missing")).to_contain_text("do not name their video")
+    expect(page.locator("#damaged")).to_be_visible(visible="other" in lacking)
+    expect(page.locator("#presets button")).to_have_count(2)
+
+
+def test_the_tracks_scores_and_objects_that_a_copy_lacks_are_named(visit, results):
+    rows = ["video,clip,quick,ok", "video,clip,chain,no ground truth", "video,clip,live,failed", "video,cat,draft,ok"]
+    (results / "metrics.csv").write_text("\n".join(["kind,video,preset,status", *rows]))
+    (results / "clip/objects/masks").mkdir(parents=True)
+    (results / "clip/tracks/running/.0123456789abcdef0123").mkdir(parents=True)
+    for folder in ("tracks/chain", "evaluate"):
+        shutil.rmtree(results / "clip" / folder)
+    page = visit(results)
+    assert page.locator("#damaged span").inner_text().splitlines() == [
+        "evaluate/quick/metrics.json is missing, so quick has no score.",
+        "objects/objects.json is missing, so only objects whose marks are beside the video are shown.",
+        "tracks/chain/tracks.npz is missing, so chain is not shown.",
+    ]
+    expect(page.locator("#presets button")).to_have_text(["quick"])
+
+
+def test_a_copy_whose_videos_are_a_link_to_the_original_asks_before_saving(visit, tmp_path):
+    project, copy = tmp_path / "project", tmp_path / "copy"
+    made.make_results(project / "results", "clip", made.make_video(project / "videos/clip"))
+    shutil.copytree(project / "results", copy / "results")
+    (copy / "videos").symlink_to(project / "videos")
+    page = visit(copy / "results")
+    page.mouse.click(*at(page, 20, 40))
+    page.click("#save")
+    expect(page.locator("#outside-dialog code")).to_have_text(str(project / "videos"))
+    assert not (project / "videos/clip.queries.csv").exists()
+    page.keyboard.press("Escape")
+
+
 def test_the_stored_depth_shows_without_its_model_in_the_reports_colours_also_after_a_reload(visit, results):
     depth = np.random.default_rng(0).integers(0, 256, (made.FRAMES, 12, 16), np.uint8)
     atomic.save_npy(results / "clip/pseudo_depth/chain/pseudo_depth.npy", depth)

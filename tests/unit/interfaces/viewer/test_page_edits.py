@@ -6,8 +6,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page, expect
 
-from everypoint.config.sections import FramesOptions
-from everypoint.interfaces.viewer import editing, videos
+from everypoint.interfaces.viewer import editing
 from tests.browser import until
 from tests.unit.interfaces.viewer import faked, made, test_page, test_page_occlusions, test_page_tracks
 from tests.unit.interfaces.viewer.test_page import at
@@ -52,29 +51,6 @@ def test_notes_stay_through_a_new_name_a_group_and_undo(visit, tmp_path):
     expect(page.locator("#rows .name")).to_have_text(["nose", "tail"])
     save(page)
     assert table.read_text() == TABLE
-
-
-def test_a_point_is_renamed_and_removed_also_outside_the_range(visit, tmp_path, monkeypatch):
-    later = FramesOptions(start=8, max_frames=4)
-    monkeypatch.setattr(test_page, "find_videos", lambda path: videos.find_videos(path, later))
-    monkeypatch.setattr(made, "FRAMES", 4)
-    carried = [{"id": "tail", "group": "m", "places": [{"t": 0, "x": 21, "y": 30, "visible": True}]}]
-    monkeypatch.setattr("everypoint.interfaces.viewer.server.carried_data", lambda _: {"points": carried, "note": ""})
-    with monkeypatch.context() as patch:
-        patch.setattr(made, "FRAMES", 12)
-        made.make_video(tmp_path / "clip")
-    (table := tmp_path / "clip.queries.csv").write_text(TABLE)
-    page = visit(tmp_path / "clip")
-    expect(page.locator("#rows .name")).to_have_text(["nose", "tail"])
-    rename(page, "nose", "snout")
-    rename(page, "tail", "tip")  # which has only been carried into these frames
-    save(page)
-    expected = TABLE.replace("nose", "snout").replace("tail", "tip").replace(",b\n", ",b\n8,21,30,tip,1,m,,\n")
-    assert table.read_text() == expected
-    page.locator("#rows .name", has_text="snout").click()
-    page.keyboard.press("Delete")
-    save(page)
-    assert table.read_text().splitlines()[1:] == ["2,9,30,tip,1,m,,b", "8,21,30,tip,1,m,,"]
 
 
 @pytest.mark.parametrize(
@@ -159,6 +135,21 @@ def test_several_points_are_labelled_in_one_step(visit, tmp_path):
         page.click("#undo")
     expect(page.locator("#undo")).to_be_disabled()
     assert len(saved(page, tmp_path)) == 2
+
+
+def test_a_second_h_takes_back_the_occlusions_of_several_points(visit, tmp_path):
+    page, table = with_table(visit, tmp_path, text := "t,x,y,id\n0,10,10,a\n0,10,20,b\n4,18,20,b\n4,18,30,c\n")
+    for name in page.locator("#rows .name").all():
+        name.click(modifiers=["Control"])
+    go_to(page, 4, "3 tracks")
+    page.keyboard.press("h")
+    save(page)
+    assert table.read_text().splitlines()[2:5:2] == ["4,,,a,0,11", "4,18,20,b,0,11"]
+    page.keyboard.press("h")
+    expect(page.locator("#message")).to_have_text("The occlusions are taken back.")
+    expect(page.locator("#chosen p")).to_have_text("3 tracks")
+    save(page)
+    assert table.read_text() == text
 
 
 def test_body_asks_again_for_a_part_that_was_undone_or_skipped(visit, tmp_path):

@@ -65,9 +65,11 @@ def test_a_later_range_has_the_videos_numbers_and_the_saved_points(visit, moving
     monkeypatch.setattr(made, "FRAMES", 4)
     page = visit(moving)
     expect(page.locator("#number")).to_have_text("6 / 9")
-    expect(page.locator("#message")).to_contain_text("from frame 1. Check them, then save. Lost before these frames")
+    expect(page.locator("#message")).to_contain_text("from frame 1. Drag them or press V to label them")
+    expect(page.locator("#message")).to_contain_text("Lost before these frames: mouse/tail")
     page.locator("#rows .name").click()
     expect(page.locator("#chosen p")).to_have_text("mouse/nose  30.0, 24.0  visible")
+    page.keyboard.press("v")
     for parts in ("nose", "nose, tail"):
         page.click("#body")
         expect(page.locator("[name=individual]")).to_have_value("mouse")
@@ -93,11 +95,24 @@ def test_points_go_on_from_the_tracks_that_were_on_screen(moving, monkeypatch):
     first.track(points)
     first.work.document.edit([("nose", None, *point_items(points))])
     first.save()
-    found = beside.carried_data(later)
+    found = beside.carried_data(later, points)
     assert "from frame 5" in found["note"]
-    assert found["points"][0]["places"] == [pytest.approx({"t": 0, "x": 32.1, "y": 24, "visible": True}, abs=0.1)]
-    first.work.points.path.write_text("t,x,y,id\n0,10,24,nose\n")  # the kept track is outdated
-    assert beside.carried_data(later)["points"][0]["places"][0]["x"] == pytest.approx(22, abs=0.1)
+    assert dict(found["guesses"]) == {"nose": pytest.approx({"t": 6, "x": 32.1, "y": 24}, abs=0.1)}
+    moved = [Marked("nose", [Place(0, 10, 24)])]  # so the kept track is outdated
+    assert dict(beside.carried_data(later, moved)["guesses"])["nose"]["x"] == pytest.approx(22, abs=0.1)
+
+
+@pytest.mark.slow
+def test_a_point_without_a_label_in_a_saved_range_goes_on_from_its_track_there(moving, monkeypatch):
+    monkeypatch.setattr(made, "FRAMES", 4)
+    moving.with_suffix(".queries.csv").write_text("t,x,y,id\n0,20,24,nose\n")
+    middle, last = (made.open_here(*videos.find_videos(moving, FramesOptions(start=t, max_frames=4))) for t in (4, 8))
+    on_screen = Marked("nose", [Place(0, 28.0, 24.0)])
+    middle.tracks.news([(on_screen, 0)], 0, range(4), 0)
+    middle.track([on_screen])
+    middle.work.document.edit([("ear", None, *point_items([Marked("ear", [Place(5, 9, 9)])]))])
+    middle.save()
+    assert "from frame 7" in beside.carried_data(last, [Marked("nose", [Place(0, 20, 24)])])["note"]
 
 
 @pytest.mark.slow
@@ -129,8 +144,10 @@ def test_names_cover_nothing_and_no_colour_is_amber(visit, moving):
         assert not any(0 < at["x"] - a["left"] < 50 and 0 < at["y"] - a["top"] < 14 for at in parts)
         assert not any(abs(a["left"] - b["left"]) < 50 and abs(a["top"] - b["top"]) < 14 for b in names if b is not a)
     colours = """async () => {
-        const points = new (await import("./page/points.js")).Points(1, () => {});
-        points.add(Array(50).fill({ places: [] }));
+        const range = { start: 0, stride: 1, frames: 1 };
+        const guesses = new (await import("./page/guesses.js")).Guesses(range, true);
+        const points = new (await import("./page/points.js")).Points(range, guesses, () => {});
+        points.add(Array(50).fill({ labels: [{ t: 0, x: 1, y: 1, visible: true }] }));
         return points.list.map(({ colour }) => parseFloat(colour.slice(4)));
     }"""
     assert not any(10 < hue < 70 for hue in page.evaluate(colours))  # amber is at 39 degrees

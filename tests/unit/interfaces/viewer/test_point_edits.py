@@ -1,26 +1,29 @@
-"""Save changes only the cells that an edit concerns, whatever range is open."""
+"""Save changes only the bytes of the cells that an edit concerns, whatever range is open."""
 
 import csv
-import itertools
 import random
+import re
+from collections import defaultdict
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.video import VideoMeta
-from everypoint.data.points.reading import read_labels
+from everypoint.data.points.table import Sheet
 from everypoint.data.video.sources.discover import only_entry
+from everypoint.errors import InputError
 from everypoint.interfaces.viewer.document.document import Document
 from everypoint.interfaces.viewer.document.items import Change, Item
 from everypoint.interfaces.viewer.kept import Kept
 from everypoint.interfaces.viewer.videos import Video
 from everypoint.interfaces.viewer.work import Work
 from tests.unit.interfaces.viewer import made
+from tests.unit.interfaces.viewer.drawn_tables import DrawnTable, Line
 
 META = VideoMeta("clip", "", "", 25.0, made.FRAMES, made.HEIGHT, made.WIDTH, made.HEIGHT, made.WIDTH)
-HEADER = ["note", "t", "x", "y", "id", "visible", "until", "group", "line_to", "colour", "score"]
 Opener = Callable[..., Document]
 
 
@@ -54,74 +57,65 @@ def change(document: Document, key: str, **fields: object) -> None:
     document.edit(changes)
 
 
-def random_table(table: Path, draw: random.Random) -> None:
-    """Five points whose rows alternate, with numbers and roles as people write them."""
-    rows, notes = [], itertools.count()
-    for n in range(5):
-        group, line = draw.choice(["", "mouse"]), draw.choice(["", f"p{(n + 1) % 5}"])
-        for k, t in enumerate(frames := sorted(draw.sample(range(made.FRAMES), 4))):
-            place = f"{draw.uniform(2, 40):.2f}0", f"{draw.randrange(2, 40)}.0", f"p{n}", draw.choice(["", "true"]), ""
-            if k == 2 and draw.random() < 0.5:
-                place = "", "", f"p{n}", "no", str(frames[3] - 1)
-            rows.append([f"note, {next(notes)}", str(t), *place, group * (k < 2), line * (k == 1), "", "0.50"])
-    with table.open("w", newline="") as file:
-        csv.writer(file).writerows([HEADER, *sorted(rows, key=lambda row: int(row[1]))])
-
-
 class Session:
-    """Random edits of one range. ``concerned`` has the note and the column of each cell that one may have changed."""
+    """Random edits of the labels in some ``frames``. It knows which cells of the table they may have changed."""
 
-    def __init__(self, opened: Opener, table: Path, draw: random.Random) -> None:
-        start, stride = draw.randrange(6), draw.choice([1, 1, 2])
-        self.used = range(start, made.FRAMES, stride)[: draw.randrange(3, 9)]
-        self.table, self.draw, self.rows = table, draw, rows_in(table)
-        self.document = opened(start=start, stride=stride, frames=len(self.used))
-        self.first = self.document.of_kind("point")
-        self.roles = read_labels(table, META).roles
-        self.concerned: set[tuple[str, str]] = set()
+    def __init__(self, document: Document, path: Path, table: DrawnTable, frames: range, seed: int) -> None:
+        self.document, self.path, self.table, self.frames, self.draw = (
+            document,
+            path,
+            table,
+            frames,
+            random.Random(seed),
+        )
+        self.rows = [line for line in table.lines if isinstance(line, Line) and line.point]
+        self.edited: dict[int, set[str]] = defaultdict(set)  # the titles of the cells, by the id of their row
+        self.deletable: set[int] = set()
+        self.needed: set[str] = set()  # the columns that may have been added
+        self.files: list[bytes | None] = []
 
-    def concern(self, key: str, *columns: str, frames: range = range(made.FRAMES)) -> None:
-        name = self.first[key]["name"]
+    def allow(self, key: str, titles: set[str], frame: int | None = None) -> None:
         for row in self.rows:
-            covered = range(int(row["t"]), int(row["until"] or row["t"]) + 1)
-            if row["id"] == name and set(covered) & set(frames):
-                self.concerned |= {(row["note"], column) for column in columns}
+            if key == f"point:{row.point}" and (frame is None or frame in row.frames):
+                self.edited[id(row)] |= titles
+                self.deletable |= {id(row)} if "x" in titles else set()
 
     def edit(self) -> None:
-        if not (items := self.document.of_kind("point")):
-            return
-        key, draw = self.draw.choice(list(items)), self.draw
-        kind = draw.choice(["name", "group", "colour", "lines", "remove", "place", "place", "unlabel"])
+        items, draw = self.document.of_kind("point"), self.draw
+        key = draw.choice(list(items))
+        kind = draw.choice(["name", "group", "colour", "lines", "remove", "place", "place", "occlude", "unlabel"])
         if kind in ("name", "group", "remove", "lines"):
-            self.concerned |= {(row["note"], "line_to") for row in self.rows if self.leads_to(row, key)}
-            self.concern(key, "line_to")
-        if kind in ("place", "unlabel"):
-            self.label(key, items[key], is_removal=kind == "unlabel")
-        elif kind == "remove":
+            for other in (f"point:p{n}" for n in range(5)):
+                self.allow(other, {"line_to"})
+        if kind in ("place", "occlude", "unlabel"):
+            self.label(key, items[key], kind)
+        elif kind == "remove" and len(items) > 1:
+            self.allow(key, {"x"})
             change(self.document, key)
-        else:
+        elif kind != "remove":
             name, others = f"n{draw.getrandbits(30)}", [item["name"] for other, item in items.items() if other != key]
-            fields = {
-                "name": {"name": name},
-                "group": {"name": f"rat/{name}", "group": "rat"},
-                "colour": {"colour": f"#{draw.getrandbits(24):06x}"},
-                "lines": {"lines": draw.sample(others, min(len(others), draw.randrange(3)))},
-            }
-            self.concern(key, kind)
-            change(self.document, key, **fields[kind])
+            fields, titles = {
+                "name": ({"name": name}, {"id"}),
+                "group": ({"name": f"rat/{name}", "group": "rat"}, {"id", "group"}),
+                "colour": ({"colour": f"#{draw.getrandbits(24):06x}"}, {"colour"}),
+                "lines": ({"lines": draw.sample(others, min(len(others), draw.randrange(3)))}, {"line_to"}),
+            }[kind]
+            self.allow(key, titles)
+            self.needed |= titles
+            change(self.document, key, **fields)
 
-    def leads_to(self, row: dict[str, str], key: str) -> bool:
-        return row["id"] in self.roles and self.first[key]["name"] in self.roles[row["id"]].lines
-
-    def label(self, key: str, item: Item, *, is_removal: bool) -> None:
-        step, (query, *others) = self.draw.randrange(len(self.used)), item["places"]
-        new = {"t": step, "x": self.draw.randrange(2, 40), "y": 5, "visible": True}
-        places = [query, *(place for place in others if place["t"] != step)]
-        if not is_removal:
-            places = [new, *others] if step == query["t"] else [*places, new]
-        self.concern(key, "x", "y", "visible", "until", "t", frames=self.used[step : step + 1])
-        if places[:-1] != item["places"] and step != query["t"]:  # a deleted row hands its role to another
-            self.concern(key, "line_to", "group", "colour")
+    def label(self, key: str, item: Item, kind: str) -> None:
+        t, (query, *others) = self.draw.choice(self.frames), item["places"]
+        new = {"t": t, "x": self.draw.randrange(16, 320) / 8, "y": 5, "visible": True}
+        places = [query, *(place for place in others if place["t"] != t)]
+        if kind == "place":
+            places = [new, *others] if t == query["t"] else [*places, new]
+        elif kind == "occlude" and t != query["t"]:
+            places.append({"t": t, "x": None, "y": None, "visible": False, "until": t + self.draw.randrange(3)})
+            self.needed |= {"visible", "until"}
+        self.allow(key, self.table.labelling, t)
+        if kind == "unlabel":  # a deleted row hands its role to another
+            self.allow(key, {"line_to", "group", "colour"})
         change(self.document, key, places=places)
 
     def undo(self) -> None:
@@ -134,44 +128,65 @@ class Session:
         items = self.document.of_kind("point")
         self.document.save()
         assert not self.document.unsaved()
-        assert self.document.of_kind("point").keys() == items.keys()
-        for key, item in self.document.of_kind("point").items():
-            assert summary(item) == summary(items[key])
-        names = {item["name"]: items.get(key, {}).get("name") for key, item in self.first.items()}
-        saved = {}
-        for row in rows_in(self.table):
-            saved.setdefault(row["note"], row)
-        for row in filter(lambda row: row["note"], self.rows):
-            if (name := names.get(row["id"], row["id"])) is None:
-                assert row["note"] not in saved
-            elif row["note"] in saved or (row["note"], "t") not in self.concerned:
-                kept = [column for column in HEADER if (row["note"], column) not in self.concerned]
-                assert [saved[row["note"]][column] for column in kept] == [(row | {"id": name})[c] for c in kept]
-        self.check_roles(names)
+        assert {key: summary(item) for key, item in self.document.of_kind("point").items()} == {
+            key: summary(item) for key, item in items.items()
+        }
+        assert not self.path.with_suffix(".edited.csv").exists()
+        self.files.append(self.path.read_bytes())
+        self.check_bytes(self.table.text_of(self.path.read_bytes()))
 
-    def check_roles(self, names: dict[str, str | None]) -> None:
-        """Points and lines that the range does not show have their former roles, under the present names."""
-        roles = read_labels(self.table, META).roles if self.table.exists() else {}
-        for old, role in self.roles.items():
-            if name := names.get(old, old):
-                hidden = {names.get(end, end) for end in role.lines if old not in names or end not in names} - {None}
-                assert hidden <= set(roles[name].lines if name in roles else ())
-                assert old in names or not role.group or roles[name].group == role.group
+    def check_bytes(self, text: str) -> None:
+        """All lines are there in their order, with the same bytes outside the edited cells."""
+        added = Sheet(self.path).points().header[len(self.table.titles) :]
+        assert set(added) <= self.needed
+        position = 0
+        for line in self.table.lines:
+            pattern = re.compile(self.table.pattern(line, self.edited[id(line)], len(added)))
+            if id(line) in self.deletable:  # or moved behind the query
+                note = re.search(r"\d-\d", line.cells["note"])[0]
+                assert pattern.search(text) or note not in text, line
+            else:
+                found = pattern.search(text, position)
+                assert found, line
+                position = found.end()
 
 
 def summary(item: Item) -> tuple[object, ...]:
-    return item["name"], item["places"], item.get("group"), item.get("colour"), set(item.get("lines", ()))
+    places = sorted(item["places"], key=lambda place: place["t"])
+    return item["name"], item["places"][0], places, item.get("group"), item.get("colour"), set(item.get("lines", ()))
 
 
 @pytest.mark.slow_repeats
-@pytest.mark.parametrize("seed", range(12))
-def test_random_edits_ranges_and_undos_change_no_other_cell(opened: Opener, table: Path, seed: int) -> None:
+@pytest.mark.parametrize("seed", range(16))
+def test_random_edits_change_no_other_byte_and_a_range_gives_the_same_file(
+    opened: Opener, table: Path, seed: int
+) -> None:
     draw = random.Random(seed)
-    for _ in range(3):
-        random_table(table, draw)
-        session = Session(opened, table, draw)
-        for action in [*draw.choices(["edit", "undo", "redo", "save"], [5, 3, 1, 3], k=25), "save"]:
+    drawn = DrawnTable(draw)
+    frames = range(draw.randrange(6), made.FRAMES, draw.choice([1, 1, 2]))[: draw.randrange(3, 9)]
+    actions = [*draw.choices(["edit", "undo", "redo", "save"], [6, 2, 1, 2], k=20), "save"]
+    files = []
+    for part in ({}, {"start": frames.start, "stride": frames.step, "frames": len(frames)}):
+        table.write_bytes(drawn.data())
+        session = Session(opened(**part), table, drawn, frames, seed)
+        for action in [*actions, *["undo"] * len(actions), "save"]:
             getattr(session, action)()
+        files.append(session.files)
+    assert files[0] == files[1]
+    assert files[0][-1] == drawn.data()
+
+
+@pytest.mark.slow_repeats
+@pytest.mark.parametrize("seed", range(8))
+def test_a_new_name_changes_exactly_its_own_bytes(opened: Opener, table: Path, seed: int) -> None:
+    drawn = DrawnTable(random.Random(100 + seed))
+    table.write_bytes(drawn.data())
+    document = opened(start=5, frames=3)
+    change(document, "point:p2", name="Öhr")
+    assert document.save() == [table.name]
+    for row in (line for line in drawn.lines if isinstance(line, Line) and line.point):
+        row.cells = {title: cell.replace("p2", "Öhr") for title, cell in row.cells.items()}
+    assert table.read_bytes() == drawn.data()
 
 
 NOSE = "t,x,y,id,visible,group,line_to,note\n1,5.50,6,nose,1,m,tail,a\n2,7,8,tail,1,m,,b\n9,9,9,nose,1,m,tail,c\n"
@@ -198,21 +213,42 @@ def test_two_points_can_swap_their_names(opened: Opener, table: Path) -> None:
     assert table.read_text() == NOSE.replace("nose", "x").replace("tail", "nose").replace(",x,1", ",tail,1")
 
 
-def test_undoing_the_continuation_of_a_point_keeps_its_other_frames(opened: Opener, table: Path) -> None:
+def test_a_change_in_a_text_editor_between_two_saves_stays(opened: Opener, table: Path) -> None:
     table.write_text(NOSE)
-    document = opened(start=8, frames=4)
-    tail = {"kind": "point", "name": "tail", "places": [{"t": 0, "x": 3, "y": 4, "visible": True}]}
-    document.edit([Change("point:new", None, tail | {"group": "m"})])
-    document.save()
-    assert "8,3,4,tail,1,m,," in table.read_text()
-    document.undo()
-    document.save()
-    assert table.read_text() == NOSE
-
-
-def test_a_table_that_is_converted_keeps_the_users_columns(opened: Opener, table: Path) -> None:
-    table.write_text("frame (from 1),x,y,id,occluded,note\n1,5,6,nose,0,first\n3,7,8,nose,1,second\n")
     document = opened()
     change(document, "point:nose", name="snout")
     document.save()
-    assert table.read_text() == "t,x,y,id,visible,note\n0,5,6,snout,1,first\n2,7,8,snout,0,second\n"
+    table.write_text(table.read_text().replace(",b\n", ",typed\n"))
+    document.undo()
+    document.save()
+    assert table.read_text() == NOSE.replace(",b\n", ",typed\n")
+
+
+def test_a_table_that_cannot_be_edited_stays_and_its_notes_are_saved_beside_it(opened: Opener, table: Path) -> None:
+    table.write_text(text := "t,x (mm),y (mm),id,note\n0,5,6,nose,first\n2,7,8,nose,second\n")
+    document = opened(pixel_size=[0.5, 0.5], unit="mm")
+    for name in ("snout", "tip"):
+        change(document, "point:nose", name=name)
+        assert document.save()[0].startswith("clip.queries.edited.csv")
+        expected = f"t,x,y,id,visible,note\n0,10,12,{name},1,first\n2,14,16,{name},1,second\n"
+        assert table.with_suffix(".edited.csv").read_text() == expected
+    assert opened().of_kind("point") == {"point:tip": document.of_kind("point")["point:nose"]}
+    change(document, "point:nose")
+    with pytest.raises(InputError, match="those of clip.queries.csv would be read again"):
+        document.save()
+    assert table.read_text() == text
+
+
+def test_unsaved_work_whose_points_count_the_frames_in_use_comes_back(opened: Opener, table: Path) -> None:
+    """As earlier releases stored it: a corrected point, and one that continues a point of other frames."""
+    table.write_text(NOSE)
+    change(opened(start=8, frames=4), "point:nose", name="any")
+    (file,) = table.parent.glob("cache/unsaved/*/changes.json")
+    nose = {"kind": "point", "name": "nose", "group": "m", "places": [{"t": 1, "x": 9, "y": 9, "visible": True}]}
+    place = {"t": 2, "x": 3, "y": 4, "visible": True}
+    tip = {"kind": "point", "name": "tip", "group": "m", "places": [place], "view": {"continues": "tail"}}
+    changes = [[nose, nose | {"places": [*nose["places"], place]}], [None, tip]]
+    atomic.write_json(file, {"changes": changes, "migrated": False})
+    opened(start=8, frames=4).save()
+    labels = [(row["t"], row["id"], row["note"]) for row in rows_in(table)]
+    assert labels == [("1", "nose", "a"), ("2", "tip", "b"), ("10", "tip", ""), ("9", "nose", "c"), ("10", "nose", "")]

@@ -124,6 +124,21 @@ def test_results_without_their_video_show_objects_names_and_groups(visit, projec
     expect(page.locator("#save")).to_be_disabled()
 
 
+def test_a_missing_file_of_masks_hides_only_its_object_and_a_cut_out_has_the_name_of_the_other(visit, project):
+    listing = project / "results" / "clip" / "objects" / "objects.json"
+    (row,) = json.loads(listing.read_text())["objects"]
+    rows = [row | {"number": 2, "name": "bus", "file": "lost.npz"}, row | {"name": "red/car"}]
+    listing.write_text(json.dumps({"objects": rows}))
+    shutil.rmtree(project / "clip")
+    page = visit(project / "results")
+    expect(page.locator("#damaged span")).to_have_text(
+        "objects/stored/lost.npz is missing, so the object bus is not shown."
+    )
+    expect(page.locator("#rows .object .name")).to_have_text(["red/car"])
+    assert cut_out(page)[..., 3].any()
+    expect(page.locator("#message")).to_have_text("Downloaded clip-red_car-cutout.zip")
+
+
 def test_a_video_that_is_replaced_while_it_is_open_is_neither_exported_nor_labelled(project):
     browser = client(project / "results")
     put(browser, item_of(POINT))

@@ -13,7 +13,7 @@ from everypoint.base.artifacts.stored_tracks import load_tracks, save_tracks
 from everypoint.base.artifacts.video import load_meta
 from everypoint.config.load import load_config
 from everypoint.config.sections import EvaluateOptions, QueryOptions
-from everypoint.data.points.queries_csv import write_tracks
+from everypoint.data.points.saving import write_tracks
 from everypoint.data.video.sources.discover import discover
 from everypoint.pipeline.plan.make import make_plan
 from everypoint.pipeline.stages import queries as stage
