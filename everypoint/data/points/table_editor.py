@@ -161,13 +161,13 @@ class TableEditor:
     def _write(self, row: Row, place: Place, *, is_alone: bool) -> None:
         """Write the cells in which a label differs from that of its row."""
         old, new = self._cells_of(row.place) if row.place else {}, self._cells_of(place)
-        for column, cell in new.items():
-            if cell != old.get(column):
-                self.text.set(row.record, column, cell)
         if not row.record.text:
             self._flags.fill(row.record)
         if old != new or not is_alone:  # a single row of tracks.csv is a label, whatever its confidence
             self._flags.write(row.record, place)
+        for column, cell in new.items():
+            if cell != old.get(column):
+                self.text.set(row.record, column, cell)
         row.place = place
 
     def _cells_of(self, place: Place) -> dict[str, str]:

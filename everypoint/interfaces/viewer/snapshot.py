@@ -24,7 +24,7 @@ class OutdatedError(InputError):
     """The page has asked for a part of results that have been replaced since."""
 
     def __init__(self, what: str) -> None:
-        super().__init__(f"a run has replaced {what}", cure="choose Show the new results")
+        super().__init__(f"a run has replaced {what}", cure="reload the page to see the new results")
 
 
 class Snapshot:

@@ -49,7 +49,7 @@ class Sidecar:
 
 def saved_beside(file: Path, saved: Path) -> str:
     """The name of the table in which the content of a file was saved, with the reason if that is another one."""
-    why = f" (which runs read instead of {shown(file.name)}; that cannot be edited in place)"
+    why = f" ({shown(file.name)} cannot be edited in place, so runs read this table instead)"
     return shown(saved.name) + why * (saved != file)
 
 

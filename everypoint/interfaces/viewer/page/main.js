@@ -224,7 +224,7 @@ const app = {
     app.paint.state = state.paint;
     tasks.show(state.tasks);
     app.notice("unsaved-files", state.files?.join("\n"));
-    $("outdated").hidden = !state.outdated;
+    app.notice("outdated", state.outdated ? "A run has changed these results. The page still shows the former ones." : "");
     if (![null, app.followed].includes(state.objects.followed)) { // occluded points stay with their objects
       app.followed = state.objects.followed;
       points.outdate();

@@ -66,6 +66,8 @@ def test_the_page_follows_the_track_under_the_pointer(tmp_path):
 def test_the_first_screen_has_the_video_and_its_files(tmp_path):
     """What somebody wants who has tracked one clip, without ground truth."""
     frames, tracks = player_files(tmp_path)
+    (tmp_path / "tracks.csv").write_text("id,t\n")
+    (tmp_path / "after-effects").mkdir()
     made = PresetReport(tracks=tracks, table=tmp_path / "tracks.csv", exports=(tmp_path / "after-effects",))
     video = VideoReport("clip", meta(), {"quick": made}, frames=frames)
     write_report(tmp_path / "report.html", tmp_path / "metrics.csv", [video], ReportOptions(), software_used({}))

@@ -406,6 +406,7 @@ def test_cuts_are_found_and_said(tmp_path):
     _, meta = read(path, FramesOptions())
     assert meta.cuts == [6]
     assert "shot cuts at frames [6]" in meta.warnings[0]
+    assert "shot cuts at frames [6]" in read(path, FramesOptions(start=2, stride=2))[1].warnings[0]  # as in the source
     _, meta = read(path, FramesOptions(on_cut="split", start=2, stride=2))
     assert (meta.cuts, meta.warnings) == ([2], [])
     assert read(path, FramesOptions(on_cut="ignore"))[1].cuts == []

@@ -187,7 +187,8 @@ def test_a_row_is_renamed_ended_hidden_and_deleted(visit, video, monkeypatch):
     expect(page.locator("#rows .name")).to_have_text(["<b>car"])
     page.click("#save")
     expect(page.locator("#save")).to_be_disabled()
-    assert read_marks(file) == [Mark("<b>car", 0, 8, 18), Mark("<b>car", 3, ends=True), Mark("ball", 11, 12, 40)]
+    assert read_marks(file) == [Mark("<b>car", 0, 8, 18), Mark("<b>car", 3, ends=True)]
+    assert "ball,11,12,40" in file.with_suffix(".csv.before").read_text()  # which lay outside the range
 
 
 @pytest.mark.slow
