@@ -81,9 +81,11 @@ class PointsFile(Sidecar):
         return saved_beside(file, result.path) + note
 
     def _copy_deleted(self, original: _Original, result: Edited) -> str:
-        """Copy the table if it is about to lose something that the page does not show. Returns a note about that."""
-        lines = result.table.deleted_unseen(self._meta.used_range if result.data else ()) - {0}  # 0: a new row
-        if lines <= original.copied:
+        """Copy the table before it loses all points, or what the page does not show. Returns a note about that."""
+        if not result.path.exists():
+            return ""
+        lines = result.table.deleted_unseen(self._meta.used_range) - {0}  # 0: a row that was added in this edit
+        if result.data and lines <= original.copied:
             return ""
         note = copied(result.path) if result.data else copied(result.path, "no point is left, so it was deleted")
         original.copied |= lines

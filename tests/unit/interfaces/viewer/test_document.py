@@ -177,7 +177,7 @@ def test_one_history_undoes_all_kinds_also_across_a_save(start, tmp_path):
         work.document.undo()
         assert frames_of(*dict(work.document.state()["items"]).values()) == left
     work.document.save()
-    assert [path.name for path in tmp_path.glob("clip*")] == ["clip"]
+    assert sorted(path.name for path in tmp_path.glob("clip*")) == ["clip", "clip.queries.csv.before"]
     assert not list(tmp_path.glob("cache/unsaved/*"))
 
 

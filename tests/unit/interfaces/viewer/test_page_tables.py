@@ -87,7 +87,9 @@ def test_another_programs_table_stays_and_the_page_says_so(visit, tmp_path):
     expect(notice).to_contain_text("clip.queries.csv cannot be edited in place, so Save writes clip.queries.edited.csv")
     rename(page, "female/forelegL4", "leg")
     save(page)
-    expect(page.locator("#message")).to_contain_text("Saved in clip.queries.edited.csv (clip.queries.csv cannot be edited")
+    expect(page.locator("#message")).to_contain_text(
+        "Saved in clip.queries.edited.csv (clip.queries.csv cannot be edited"
+    )
     expect(notice).to_be_hidden()
     assert table.read_text() == LABELS
     expect(visit(tmp_path / "clip").locator("#rows .name")).to_have_text(["leg", "male/forelegL4"])
