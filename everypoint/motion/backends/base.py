@@ -19,5 +19,5 @@ class Backend:
         return contextlib.nullcontext()
 
     def step(self) -> contextlib.AbstractContextManager[None]:
-        """The block in which the losses of one training step are computed."""
+        """The block in which the losses of one training step are computed, or errors between two steps."""
         return self.running()

@@ -12,6 +12,8 @@ from everypoint.motion.backends.check import Trial, deviations
 from everypoint.motion.backends.cpu.backend import Cpu
 from everypoint.motion.backends.cuda import Cuda
 
+BFLOAT16_CAPABILITY = (8, 0)  # the A100 and RTX 30 series; not the V100, T4 or RTX 20 series
+
 logger = logging.getLogger(__name__)
 
 
@@ -34,7 +36,7 @@ def choose(options: OptimizeOptions, device: torch.device, trial: Trial) -> Back
     """
     if not options.compiles_on_cuda or (options.compile == "auto" and device.type != "cuda"):
         return uncompiled(options, device)
-    fast = Cuda(options.matmul, half_precision=options.precision == "auto")
+    fast = Cuda(options.matmul, half_precision=options.precision == "auto" and _has_bfloat16(device))
     complaint = _complaint(fast, trial) if device.type == "cuda" else f"it needs CUDA, but the device is {device.type}"
     if complaint is None:
         logger.info("the compiled step in %s agrees with the plain one", fast.arithmetic)
@@ -43,6 +45,11 @@ def choose(options: OptimizeOptions, device: torch.device, trial: Trial) -> Back
         raise ResourceError("the compiled step cannot be used", complaint, "set optimize.compile: auto")
     logger.warning("the fit goes on with the slower plain step, since the compiled one cannot be used: %s", complaint)
     return uncompiled(options, device)
+
+
+def _has_bfloat16(device: torch.device) -> bool:
+    """Whether a device multiplies in bfloat16, the type of the 16-bit gradients. Older GPUs only emulate it."""
+    return device.type == "cuda" and torch.cuda.get_device_capability(device) >= BFLOAT16_CAPABILITY
 
 
 def _complaint(backend: Backend, trial: Trial) -> str | None:

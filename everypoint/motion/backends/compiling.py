@@ -17,7 +17,12 @@ VARIANTS = 64  # of one operation that a process may compile; beyond them, it ru
 
 
 def run_compiled(operation: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
-    """Call the compiled form of an operation, which serves all lengths and strides of its tensors."""
+    """Call the compiled form of an operation, which serves all lengths and strides of its tensors.
+
+    Without gradients, the plain form runs. Such calls are too rare to be worth a second compilation.
+    """
+    if not torch.is_grad_enabled():
+        return plain(operation)(*arguments, **options)
     arguments = tuple(value.contiguous() if isinstance(value, Tensor) else value for value in arguments)
     compiled = _compiled(operation)
     for value in arguments:

@@ -4,10 +4,14 @@ import contextlib
 from collections.abc import Callable
 from typing import Any, override
 
+import torch.nn.functional as F
+from torch import Tensor
+
 from everypoint.motion.backends import half
 from everypoint.motion.backends.base import COMPOUND, Backend
 from everypoint.motion.backends.compiling import run_compiled
 from everypoint.motion.layers.gabor import gabor_filter
+from everypoint.motion.layers.grids import rectified_sum
 from everypoint.motion.layers.linear import hidden_layer, perceptron
 from everypoint.motion.layers.operations import plain, run_by
 
@@ -35,4 +39,9 @@ class Cuda(Backend):
         with run_by(None):
             if operation in self._replacements:
                 return self._replacements[operation](*arguments, **options)
-            return run_compiled(operation, *arguments, **options)
+            return run_compiled(_gathered_sum if operation is rectified_sum else operation, *arguments, **options)
+
+
+def _gathered_sum(table: Tensor, rows: Tensor, weights: Tensor, slope: float) -> Tensor:
+    """:func:`rectified_sum` in operations that torch fuses. The gradient of ``embedding_bag`` would sort all rows."""
+    return F.leaky_relu((table[rows] * weights[..., None]).sum(0), slope)

@@ -10,6 +10,8 @@ from everypoint.errors import ResourceError
 from everypoint.motion.backends import choice
 from everypoint.motion.backends.base import Backend
 from everypoint.motion.backends.check import Trial, deviations
+from everypoint.motion.backends.cuda import Cuda
+from everypoint.motion.layers.grids import rectified_sum
 from everypoint.motion.layers.operations import operation, plain, run_by
 from tests.unit.motion.training.made import same_state
 from tests.unit.motion.training.test_no_sync import trainer_of
@@ -33,7 +35,8 @@ def faithful(function, *arguments, **options):
 
 @pytest.fixture
 def compile_by(monkeypatch):
-    """Replaces torch's compiler by a function of an operation and its arguments."""
+    """Replaces torch's compiler by a function of an operation and its arguments, and the GPU by an A100."""
+    monkeypatch.setattr(torch.cuda, "get_device_capability", lambda _: (8, 0))
     return lambda runner: monkeypatch.setattr("everypoint.motion.backends.cuda.run_compiled", runner)
 
 
@@ -54,6 +57,25 @@ def test_the_choice(options, device, kind, arithmetic, compile_by, caplog):
     chosen = choice.choose(OptimizeOptions(**{"steps": LONG_FIT_STEPS} | options), device, trial())
     assert (type(chosen).__name__, chosen.arithmetic) == (kind, arithmetic)
     assert not [record for record in caplog.records if record.levelno >= logging.WARNING]
+
+
+@pytest.mark.parametrize("capability", [(7, 0), (7, 5)], ids=["V100", "T4"])
+def test_a_card_without_bfloat16_compiles_in_float32(capability, compile_by, monkeypatch):
+    compile_by(faithful)
+    monkeypatch.setattr(torch.cuda, "get_device_capability", lambda _: capability)
+    chosen = choice.choose(OptimizeOptions(steps=LONG_FIT_STEPS), CUDA, trial())
+    assert (type(chosen).__name__, chosen.arithmetic) == ("Cuda", "float32")
+
+
+def test_the_compiled_step_has_no_embedding_bag(compile_by, monkeypatch):
+    compile_by(faithful)
+    draw = torch.Generator().manual_seed(0)
+    table, weights = torch.randn(7, 3, generator=draw), torch.randn(4, 5, generator=draw)
+    given = table, torch.randint(7, (4, 5), generator=draw), weights, 0.01
+    expected = rectified_sum(*given)
+    monkeypatch.delattr(torch.nn.functional, "embedding_bag")
+    with Cuda("float32", half_precision=False).step():
+        torch.testing.assert_close(rectified_sum(*given), expected)
 
 
 def no_compiler(*_):
