@@ -60,10 +60,11 @@ def before_the_fit(device: str, *, tiny: bool) -> Iterator[tuple[str, str]]:
     yield _first_jobs(_run("chain", config, device, tiny=tiny, further="--until matches").results)
 
 
-def whole(method: str, changes: dict[str, Any], device: str, *, tiny: bool) -> Iterator[tuple[str, str]]:
-    """The time, the curve and the scores of a paper's preset with some ``changes``, beside chaining its flows."""
+def full_run(method: str, changes: dict[str, Any], device: str, *, tiny: bool) -> Iterator[tuple[str, str]]:
+    """Run a paper's preset with some ``changes``. Yields its times, curves and scores, and those of chained RAFT."""
     preset = load_preset(method, {method: changes})
-    steps, flow = 6 if tiny else preset.optimize.steps, preset.flow.model_dump(mode="json")
+    steps = 6 if tiny else preset.optimize.steps
+    flow = preset.flow.model_dump(mode="json")
     every = steps if tiny else max(steps // SNAPSHOTS, 1)
     chains = {f"chained-{px}": {"preset": "chain", "flow": flow, "cycle_threshold": px} for px in CHAIN_THRESHOLDS_PX}
     config = {
@@ -77,21 +78,21 @@ def whole(method: str, changes: dict[str, Any], device: str, *, tiny: bool) -> I
     yield "`snakemake` from the frames of judo to the report", f"{run.seconds / 60:.1f} min"
     yield _first_jobs(run.results)
     yield f"`optimize` with {steps:,} steps", f"{_job_seconds(run.results, 'optimize') / 60:.1f} min"
-    yield from _curves(load_rows(run.results / CLIP.name / "optimize" / method / "train.jsonl"))
+    yield from _training_summary(load_rows(run.results / CLIP.name / "optimize" / method / "train.jsonl"))
     titles = [f"chained RAFT from the same flows, occluded from {px} px on" for px in CHAIN_THRESHOLDS_PX]
     for name, title in zip(config["methods"], [f"`{method}`", *titles], strict=True):
         scores = _scores(run.results, name)
         yield f"AJ, δ and OA of {title}", ", ".join(f"{100 * scores[score]:.1f}" for score in SCORES)
 
 
-def _curves(rows: list[dict[str, Any]]) -> Iterator[tuple[str, str]]:
-    """What the log of a fit tells."""
+def _training_summary(rows: list[dict[str, Any]]) -> Iterator[tuple[str, str]]:
+    """The training time, the roll-backs, and the AJ and held-out error at each snapshot, from ``train.jsonl``."""
     snapshots = [row for row in rows if row.get("snapshot")]
-    yield "the steps alone, with their log", f"{rows[-1]['seconds'] / 60:.1f} min"
+    yield "training time, including its log", f"{rows[-1]['seconds'] / 60:.1f} min"
     yield "roll-backs", str(rows[-1].get(RETRIES, 0))
     yield "AJ after each tenth of the steps", ", ".join(f"{100 * row['average_jaccard']:.1f}" for row in snapshots)
-    errors = (f"{row['error_moving']:.2f}" for row in snapshots if "error_moving" in row)
-    yield "error of held-out moving points in px, likewise", ", ".join(errors)
+    errors = (f"{row['error_moving']:.2f}" if "error_moving" in row else "none" for row in snapshots)
+    yield "error of held-out moving points after each tenth, px", ", ".join(errors)
 
 
 def fast_presets(device: str, *, tiny: bool) -> Iterator[tuple[str, str]]:

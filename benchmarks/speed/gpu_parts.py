@@ -117,7 +117,7 @@ def whole_cadex(settings: Settings) -> Rows:
 def _whole(method: str, changes: dict[str, Any], settings: Settings) -> Rows:
     yield from card(settings)
     length = {"optimize": {"steps": settings.steps}} if settings.steps else {}
-    yield from gpu_chain.whole(method, changes | length, settings.device, tiny=settings.tiny)
+    yield from gpu_chain.full_run(method, changes | length, settings.device, tiny=settings.tiny)
 
 
 def fast_presets(settings: Settings) -> Rows:

@@ -98,7 +98,7 @@ def update_marks(
     if file and target == path and not _is_editable(file):
         raise not_editable(path)
     text, rows = _in_place(file) if file and target == path else _converted(file or MarkFile([]))
-    unseen = {row.record for row in rows if _has_more(row, text, meta)}
+    unseen = {row.record for row in rows if _has_hidden_data(row, text, meta)}
     rows = _changed(rows, before, after)
     _write(text, rows, comma=bool(target == path and file and file.table and file.table.numbers.comma))
     data, keeps_encoding = text.data()
@@ -112,8 +112,8 @@ def update_marks(
     return target
 
 
-def _has_more(row: _Row, text: TableText, meta: VideoMeta) -> bool:
-    """Whether a row has more than a mark in the frames in use."""
+def _has_hidden_data(row: _Row, text: TableText, meta: VideoMeta) -> bool:
+    """Whether the viewer omits some of a row: it is no mark, lies outside the frames in use, or has a note."""
     own = set(range(len(text.header))).difference(text.columns.values())
     return row.mark is None or row.mark.t not in meta.used_range or any(row.record[column].strip() for column in own)
 

@@ -21,7 +21,7 @@ from everypoint.errors import InputError
 Edit = Callable[[TableEditor], None]
 
 
-class Edited(NamedTuple):
+class PendingSave(NamedTuple):
     """The result of an edit, which has not been written yet."""
 
     source: Path  # the file that had the points
@@ -46,20 +46,22 @@ class Edited(NamedTuple):
             atomic.write_bytes(self.path, self.data)
 
 
-def edited(file: Path, labels: Labels | None, edit: Edit, meta: VideoMeta, entry: Entry | None = None) -> Edited:
-    """Apply an edit to the ``labels`` of a file, which are None if it does not exist.
+def prepare_save(
+    file: Path, labels: Labels | None, edit: Edit, meta: VideoMeta, entry: Entry | None = None
+) -> PendingSave:
+    """Apply an edit in memory, and choose the file to save it in. ``labels`` is None if ``file`` does not exist.
 
-    The result goes into a table beside the file if that is another program's or has other units, if its encoding lacks
-    a character, or if the edit would change how its other rows are read.
+    The result goes into a new table beside ``file`` in three cases: ``file`` has another format or other units, its
+    encoding lacks a character, or the edit would change how its other rows are read.
     """
     if labels is None or not labels.converted:
-        table, data, keeps_encoding = _applied(TableEditor(labels, meta), edit)
+        table, data, keeps_encoding = _edit_and_encode(TableEditor(labels, meta), edit)
         if labels is None or data is None or _reads_back(table, file, meta, entry):
-            return Edited(file, file if keeps_encoding else table_beside(file, entry), table, data)
+            return PendingSave(file, file if keeps_encoding else table_beside(file, entry), table, data)
     if (beside := table_beside(file, entry)) == file:
         raise not_editable(file)
-    table, data, _ = _applied(_converted(labels, meta), edit)
-    return Edited(file, beside, table, data)
+    table, data, _ = _edit_and_encode(_converted(labels, meta), edit)
+    return PendingSave(file, beside, table, data)
 
 
 def not_editable(file: Path) -> InputError:
@@ -68,8 +70,8 @@ def not_editable(file: Path) -> InputError:
     return InputError(f"{shown(file.name)} cannot be edited in place", "it is not a table of ours in pixels", cure)
 
 
-def _applied(table: TableEditor, edit: Edit) -> tuple[TableEditor, bytes | None, bool]:
-    """The table after an edit, its file unless it has no points, and whether that has the former encoding."""
+def _edit_and_encode(table: TableEditor, edit: Edit) -> tuple[TableEditor, bytes | None, bool]:
+    """Edit a table. Returns it, its bytes (None if no track is left), and whether they keep the original encoding."""
     edit(table)
     table.name_moved_rows()
     return (table, *table.text.data()) if table.roles else (table, None, True)
@@ -118,7 +120,7 @@ def write_tracks(
         InputError: the file cannot be read, or a track would be visible in no frame or outside the frame.
     """
     labels = read_labels(file, meta, entry) if file.exists() else None
-    result = edited(file, labels, lambda table: _set_tracks(table, tracks, roles or {}), meta, entry)
+    result = prepare_save(file, labels, lambda table: _set_tracks(table, tracks, roles or {}), meta, entry)
     result.write()
     return result.path
 

@@ -60,8 +60,11 @@ class TableEditor:
         """The labels of each track in the order of its rows, by id."""
         return {name: [row.place for row in rows if row.place] for name, rows in self._tracks.items()}
 
-    def deleted_unseen(self, frames: Container[int]) -> set[int]:
-        """The lines of the deleted rows that had more than a label in these frames, such as a note."""
+    def deleted_lines_with_hidden_data(self, frames: Container[int]) -> set[int]:
+        """The line numbers of the deleted rows whose content the viewer did not show.
+
+        Such a row is no label, lies outside ``frames``, or has text in one of the user's own columns.
+        """
         own = own_columns(self._table)
         return {
             row.record.line

@@ -21,6 +21,8 @@ class Record:
     text: str = ""  # as in the file, with its line end
     original: tuple[str, ...] = ()  # the cells of that text
 
+    __iter__ = None  # every column has a cell, so a loop over them would never end
+
     def __getitem__(self, column: int) -> str:
         return self.cells[column] if column < len(self.cells) else ""
 
@@ -89,12 +91,12 @@ class TableText:
 
     def text(self) -> str:
         """The edited text. A new row has the quotes and spaces of the row above it."""
-        lines, above = [self._written(self._header, self._header)], Record()
+        lines, above = [self._format_row(self._header, self._header)], Record()
         for record in self.records:
             if not lines[-1].endswith(("\n", "\r")):
                 lines[-1] += self._line_end
             above = record if record.text and not record.is_blank else above
-            lines.append(self._written(record, record if record.text else above))
+            lines.append(self._format_row(record, record if record.text else above))
         return self._table.above + "".join(lines)
 
     def data(self) -> tuple[bytes, bool]:
@@ -105,19 +107,19 @@ class TableText:
         except UnicodeEncodeError:
             return text.encode("utf-8-sig"), False  # with a byte order mark, by which spreadsheets know it
 
-    def _written(self, record: Record, model: Record) -> str:
-        """The text of a record. Its changed cells imitate those of ``model``."""
+    def _format_row(self, record: Record, template: Record) -> str:
+        """Format a row. Unchanged cells keep their text, and changed ones copy the quotes of ``template``."""
         width = len(self.header)
         if record.text and tuple(record.cells) == record.original and (record.is_blank or len(record.cells) >= width):
-            return record.text
-        written, end = self._split(model)
+            return record.text  # it is unchanged, and needs no padding to the width of the header
+        raw_cells, end = self._split(template)
         if not record.text:
-            written, end = written[:width], self._line_end
-        written += [""] * (width - len(written))
+            raw_cells, end = raw_cells[:width], self._line_end
+        raw_cells += [""] * (width - len(raw_cells))
         for k in range(width):
             if k >= len(record.original) or record[k] != record.original[k]:
-                written[k] = self._styled(record[k], written[k])
-        return self._table.separator.join(written) + end
+                raw_cells[k] = self._styled(record[k], raw_cells[k])
+        return self._table.separator.join(raw_cells) + end
 
     def _split(self, record: Record) -> tuple[list[str], str]:
         """The cells of a record as they are written, with their quotes and spaces, and its line end."""
@@ -127,11 +129,11 @@ class TableText:
             start = match.end() + 1
         return cells, record.text[max(0, start - 1) :]
 
-    def _styled(self, cell: str, model: str) -> str:
-        """A cell as it is written in the place of ``model``, whose quotes and surrounding spaces it gets."""
+    def _styled(self, cell: str, template: str) -> str:
+        """A cell as it is written in the place of ``template``, whose quotes and surrounding spaces it gets."""
         if not cell:
             return ""
-        before, bare, after = model.partition(model.strip(" ")) if model.strip(" ") else (model, "", "")
+        before, bare, after = template.partition(template.strip(" ")) if template.strip(" ") else (template, "", "")
         if bare.startswith('"') or cell.startswith(" ") or re.search(f'["\r\n{self._table.separator}]', cell):
             return before + '"' + cell.replace('"', '""') + '"'
         return before + cell + after

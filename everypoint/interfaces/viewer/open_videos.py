@@ -18,8 +18,8 @@ class _Closed(NamedTuple):
     """What stays in memory of a video that has been closed."""
 
     snapshot: Snapshot
-    work: Work | None
-    earlier_work: Work | None
+    work: Work | None  # the user's edits on these results; None if they were never loaded
+    earlier_work: Work | None  # the edits on results that a run has replaced; the next Work takes them over
 
 
 class OpenVideos:
@@ -65,7 +65,8 @@ class OpenVideos:
         return snapshot.results != self.videos[number].results or not snapshot.is_current()
 
     def _open(self, number: int) -> Opened:
-        closed = self._closed.pop(number, None)
+        """Open a video and restore its edits. If its results have changed since it was closed, raise its version."""
+        closed = self._closed.get(number)
         if closed and self._has_changed(number, closed.snapshot):
             self._versions[number] += 1
             self.videos[number] = found_again(self.videos[number])
@@ -75,6 +76,7 @@ class OpenVideos:
             video.work = closed.work
         elif closed:
             video.earlier_work = closed.earlier_work
+        self._closed.pop(number, None)  # only now, so that a failure to open it loses no edit
         return video
 
     def _close(self, number: int) -> None:

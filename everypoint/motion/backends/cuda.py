@@ -9,7 +9,7 @@ from torch import Tensor
 
 from everypoint.motion.backends import half
 from everypoint.motion.backends.base import COMPOUND, Backend
-from everypoint.motion.backends.compiling import run_compiled
+from everypoint.motion.backends.compiling import run_compiled_in_training
 from everypoint.motion.layers.gabor import gabor_filter
 from everypoint.motion.layers.grids import rectified_sum
 from everypoint.motion.layers.linear import hidden_layer, perceptron
@@ -39,7 +39,8 @@ class Cuda(Backend):
         with run_by(None):
             if operation in self._replacements:
                 return self._replacements[operation](*arguments, **options)
-            return run_compiled(_gathered_sum if operation is rectified_sum else operation, *arguments, **options)
+            fusable = _gathered_sum if operation is rectified_sum else operation
+            return run_compiled_in_training(fusable, *arguments, **options)
 
 
 def _gathered_sum(table: Tensor, rows: Tensor, weights: Tensor, slope: float) -> Tensor:

@@ -8,7 +8,7 @@ import torch.nn.functional as F
 from torch import Tensor
 from torch.autograd.function import once_differentiable
 
-from everypoint.motion.backends.compiling import run_compiled
+from everypoint.motion.backends.compiling import run_compiled, run_compiled_in_training
 from everypoint.motion.layers import gabor, linear
 from everypoint.motion.layers.linear import Layer
 
@@ -24,7 +24,7 @@ def hidden_layer(x: Tensor, weight: Tensor, bias: Tensor) -> Tensor:
 
 def gabor_filter(x: Tensor, filters: gabor.Gabor, gain: Tensor | None = None) -> Tensor:
     """The field's filters in float32. Only their result is rounded."""
-    return run_compiled(_rounded_filter, x, filters, gain)
+    return run_compiled_in_training(_rounded_filter, x, filters, gain)
 
 
 def _rounded_filter(x: Tensor, filters: gabor.Gabor, gain: Tensor | None) -> Tensor:

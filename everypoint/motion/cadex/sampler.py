@@ -35,7 +35,7 @@ OMEGA_STRETCH = 1.5  # cos((g - 1) / window * pi / 3) is OmniMotion's omega for 
 class CadexSampler(RaySampler):
     """Draws rows with the flag LONG_RANGE apart from the others, and never holds them out.
 
-    The course's ``scale`` stretches the growth of the set of frames.
+    ``run.scale`` stretches the growth of the set of frames.
     Raises :class:`InputError` for a table without any row to train on.
     """
 

@@ -30,14 +30,15 @@ class CountMaps:
 
 
 def estimated_counts(matches: Matches) -> np.ndarray:
-    """For each row [M], the number of frames in which its pixel has a valid match, averaged over a small square.
+    """For each row [M], estimate in how many frames its pixel has a valid match, as the mean over its grid cell.
 
-    The square is as large as is needed to hold one row of each pair. So the counts of a complete table are exact.
+    A cell holds about one row of the most sparsely sampled pair. In a complete table it is one pixel, which is exact.
     """
     pixels_per_row = matches.valid_count / np.diff(matches.offsets).clip(min=1)  # [P]
     side = math.ceil(math.sqrt(pixels_per_row.max()))
     cell_areas = np.outer(*(np.bincount(np.arange(length) // side) for length in matches.size))  # smaller at the edges
     pair, (x, y) = matches.rows_pair, (matches.xy_i // side).astype(np.int64).T
     cell = np.ravel_multi_index((matches.pairs[pair, 0], y, x), (matches.frames, *cell_areas.shape))
-    of_other_rows = np.bincount(cell, pixels_per_row[pair])[cell] - pixels_per_row[pair]
-    return (of_other_rows + 1) / cell_areas[y, x]  # a row in its own cell is no sample, so it counts as one pixel
+    # Each other row stands for many pixels. The row itself counts as one, or it would inflate its own estimate.
+    pixels_of_other_rows = np.bincount(cell, pixels_per_row[pair])[cell] - pixels_per_row[pair]
+    return (pixels_of_other_rows + 1) / cell_areas[y, x]

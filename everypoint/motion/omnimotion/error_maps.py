@@ -12,7 +12,7 @@ from torch import Tensor
 from everypoint.motion.training.batches import Batch
 
 EVERY_STEPS = 20_000  # of the published schedule, between two updates of the maps
-LEAST_PER_FRAME = 1024  # matches that an update of the maps measures, if there are so many
+MATCHES_PER_FRAME = 1024  # that even a short fit can afford to measure for its maps, within a factor of two
 CELLS_PER_MATCH = 2  # so that the 3 x 3 cells of the blur nearly always contain a measured match
 
 

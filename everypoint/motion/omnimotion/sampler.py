@@ -28,7 +28,7 @@ from everypoint.base.artifacts.matches import Matches
 from everypoint.config.models import RayDraws
 from everypoint.errors import ArtifactError, InputError
 from everypoint.motion.omnimotion.count_maps import CountMaps
-from everypoint.motion.omnimotion.error_maps import EVERY_STEPS, LEAST_PER_FRAME, ErrorMaps
+from everypoint.motion.omnimotion.error_maps import EVERY_STEPS, MATCHES_PER_FRAME, ErrorMaps
 from everypoint.motion.training import schedules
 from everypoint.motion.training.batches import (
     Batch,
@@ -44,7 +44,7 @@ from everypoint.motion.training.batches import (
 
 _TURNS = 2**62  # not a step: random stream of the orders of frames
 _SECOND_TOP = 2.0**40  # integer weight that stands for a share of 1
-MEASURING_COST = 4  # sweeps and error maps measure at most a quarter of the matches drawn since the last ones
+DRAWN_PER_MEASURED = 4  # matches that training draws for each one that a sweep or an error map measures, at least
 ERROR_MEMORY = 0.7  # weight of the past in the running mean of a match's error
 FLOOR = 0.02  # least weight of a match or frame, as a share of the largest, so that all can be drawn
 _TOP = 32_000  # largest weight of a match; with the floor added it still fits int16
@@ -54,7 +54,7 @@ _SAMPLE = 100_000  # matches from which the quantile is estimated
 
 
 class RaySampler(Sampler):
-    """Draws batches of R = B * P matches, pair by pair. The course's ``scale`` stretches the growth of the window.
+    """Draws batches of R = B * P matches, pair by pair. ``run.scale`` stretches the growth of the window.
 
     Raises :class:`InputError` if the table has no row to train on, and :class:`ArtifactError` if it lists a pair twice.
     """
@@ -73,9 +73,10 @@ class RaySampler(Sampler):
         self._hard_from = schedules.step_of(self.hard_start, run.steps)
         self.by_maps = bool(options.hard_share) and options.mining == "error-maps"
         if self.by_maps:
-            self._hard_from = options.maps_every or max(1, round(EVERY_STEPS * run.scale))
-            drawn, adjacent = self._hard_from * options.pairs * options.points, _adjacent_rows(matches, self._trainable)
-            affordable = max(drawn // MEASURING_COST, LEAST_PER_FRAME * matches.frames)
+            interval = options.maps_every or max(1, round(EVERY_STEPS * run.scale))
+            self._hard_from = interval  # the first maps start hard mining
+            drawn, adjacent = interval * options.pairs * options.points, _adjacent_rows(matches, self._trainable)
+            affordable = max(drawn // DRAWN_PER_MEASURED, MATCHES_PER_FRAME * matches.frames)
             self._adjacent = self._tensor(adjacent[:: -(-len(adjacent) // affordable)])
             self._size = matches.size
         self._hard_points = self._tensor(_spread(options.points, options.hard_share))
@@ -116,24 +117,24 @@ class RaySampler(Sampler):
 
     def draw(self, step: int) -> Batch:
         """The batch of a step."""
-        return self._draw(step, self.options.points, mines=self.mines(step))
+        return self._draw(step, self.options.points, by_error=self.mines(step))
 
     def candidates(self, step: int, factor: int) -> tuple[Batch, int]:
-        return self._draw(step, factor * self.options.points, mines=False), self.options.pairs
+        return self._draw(step, factor * self.options.points, by_error=False), self.options.pairs
 
-    def _draw(self, step: int, points: int, *, mines: bool) -> Batch:
+    def _draw(self, step: int, points: int, *, by_error: bool) -> Batch:
         pairs = self.options.pairs
         uniform = random_numbers(self.seed, step, pairs * (3 + points), self.device)
         u_first, u_second, u_swap, u_point = uniform.split([pairs, pairs, pairs, pairs * points])
         gap = self.largest_gap(step)
-        first = self._errors.frames(self._nearest <= gap, u_first) if mines else self._in_turn(step, gap)
+        first = self._errors.frames(self._nearest <= gap, u_first) if by_error else self._in_turn(step, gap)
         pair = self._pair_of[first, self._second(first, gap, u_second)]
         u_point = u_point.reshape(pairs, points)
-        if self._count_maps is None or self.mines(step):
+        if self._count_maps is None or self.mines(step):  # they end with hard mining, also for candidates
             rows = self.all_rows[between(self._first[pair, None], self._first[pair + 1, None], u_point)]
         else:
             rows = self._count_maps.rows(pair, u_point)
-        if mines:
+        if by_error:
             rows = torch.where(self._hard_points, self._errors.rows(pair, u_point), rows)
         return self._batch(rows.flatten(), (u_swap < 0.5).repeat_interleave(points, output_size=pairs * points), gap)
 

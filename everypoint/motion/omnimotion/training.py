@@ -15,7 +15,7 @@ from everypoint.motion.layers.operations import operation
 from everypoint.motion.model import Anchor
 from everypoint.motion.omnimotion import schedules as omnimotion_schedules
 from everypoint.motion.omnimotion.method import FrameParts, OmniMotionModel, objective
-from everypoint.motion.omnimotion.sampler import MEASURING_COST, RaySampler
+from everypoint.motion.omnimotion.sampler import DRAWN_PER_MEASURED, RaySampler
 from everypoint.motion.training import schedules
 from everypoint.motion.training.batches import Batch, mix
 from everypoint.motion.training.schedules import PUBLISHED_STEPS
@@ -71,14 +71,14 @@ class RayTrainer(Trainer):
         A sweep measures a part of all matches, so that the errors of undrawn ones stay current.
         """
         if self.sampler.by_maps:
-            self.sampler.update_maps_after(step, partial(self._errors, predict=self.tracked))
+            self.sampler.update_maps_after(step, partial(self._errors, predict=self.inferred_points))
             return
         self.sampler.refresh_after(step)
         options = self.model.options.sampler
         every = schedules.step_of(SWEEP_EVERY, self.options.steps)
         if not (options.hard_share and every) or (step + 1) % every:
             return
-        limit = min(SWEEP_ROWS, max(1, int(every * options.pairs * options.points / MEASURING_COST)))
+        limit = min(SWEEP_ROWS, max(1, int(every * options.pairs * options.points / DRAWN_PER_MEASURED)))
         parts = max(1, -(-len(self.sampler.all_rows) // limit))
         rows = self.sampler.sweep_rows((step + 1) // every % parts, parts)
         self.sampler.note_sweep(rows, self._errors(rows))

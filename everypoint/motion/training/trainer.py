@@ -181,7 +181,7 @@ class Trainer:
 
     def predicted(self, batch: Any, parts: Any) -> Tensor:
         """Predicted points [B, 2] in the batch's frames j; ``parts`` comes from the model."""
-        return self.tracked(batch, parts)
+        return self.inferred_points(batch, parts)
 
     def learns_motion(self, plan: StepSettings) -> bool:
         """Whether a step trains the bijection. Plug-ins act only in such steps."""
@@ -256,8 +256,8 @@ class Trainer:
             batches = map(self.sampler.gather, rows.split(self.at_once))
             return torch.cat([(predict(batch, parts) - batch.xy_j).norm(dim=-1) for batch in batches])
 
-    def tracked(self, batch: Batch, parts: Any) -> Tensor:
-        """The points [B, 2] in the batch's frames j that the model's tracks would have."""
+    def inferred_points(self, batch: Batch, parts: Any) -> Tensor:
+        """Points [B, 2] in the frames j, computed as for tracks. A subclass may compute :meth:`predicted` otherwise."""
         return self.model.transport(batch.xy_i, batch.i, batch.j, parts).xy
 
     # ------------------------------------------------------------------------------------------------ the state

@@ -53,7 +53,7 @@ def saved_beside(file: Path, saved: Path) -> str:
     return shown(saved.name) + why * (saved != file)
 
 
-def copied(table: Path, why: str = "rows were deleted") -> str:
+def back_up(table: Path, why: str = "rows were deleted") -> str:
     """Keep a copy of a table, and return the note that names it."""
     return f" ({why}; the former table is {shown(keep_copy(table).name)})"
 
@@ -142,7 +142,7 @@ class MarksFile(Sidecar):
         drawn, items = self._drawn(), list(after.values())
         marks = with_numbers(self._in_order(items), numbers_of(marks_of(items), drawn), drawn)  # order sets numbers
         file, rows, notes = marks_file(entry), () if self.is_behind else self._rows, list[str]()
-        path = update_marks(file, rows, marks, self._meta, entry, lambda table: notes.append(copied(table)))
+        path = update_marks(file, rows, marks, self._meta, entry, lambda table: notes.append(back_up(table)))
         self._segmented = ()
         note_saved(path)
         return saved_beside(file, path) + "".join(notes)

@@ -8,11 +8,11 @@ from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.points.labels import Labels
 from everypoint.data.points.queries_csv import queries_file, table_beside
 from everypoint.data.points.reading import read_labels
-from everypoint.data.points.saving import Edited, edited
+from everypoint.data.points.saving import PendingSave, prepare_save
 from everypoint.data.video.paths import bytes_of
 from everypoint.data.video.sources.discover import Entry
 from everypoint.interfaces.viewer.deleted import is_missing, note_saved
-from everypoint.interfaces.viewer.document.files import Sidecar, copied, saved_beside
+from everypoint.interfaces.viewer.document.files import Sidecar, back_up, saved_beside
 from everypoint.interfaces.viewer.document.items import Item, Marked, checked_point, point_items, points_in
 from everypoint.interfaces.viewer.document.point_edits import apply_changes
 
@@ -27,8 +27,8 @@ class _Original:
     file: Path
     labels: Labels | None  # None if it did not exist
     items: Mapping[str, Item]
-    saved: Edited | None = None
-    copied: set[int] = field(default_factory=set)  # the lines of deleted rows that a copy has
+    saved: PendingSave | None = None
+    backed_up_lines: set[int] = field(default_factory=set)  # the lines of deleted rows that a copy has
 
     def is_current(self, file: Path) -> bool:
         """Whether the file with the points is still as the last Save has left it."""
@@ -69,24 +69,28 @@ class PointsFile(Sidecar):
         if original is None or not original.is_current(file):
             original = _Original(file, self._labels, {} if self.is_behind else before)
         labels, items = original.labels, original.items
-        result = edited(original.file, labels, lambda table: apply_changes(table, items, after), self._meta, entry)
+        result = prepare_save(
+            original.file, labels, lambda table: apply_changes(table, items, after), self._meta, entry
+        )
         if file != original.file:  # an earlier Save has written beside it, and runs read that table
             result = result._replace(path=file)
         result.check()
-        note = self._copy_deleted(original, result) if result.path == file else ""
+        note = self._back_up_if_needed(original, result) if result.path == file else ""
         result.write()
         original.saved = result
         self._original, self._tracked = original, []
         note_saved(result.path)
         return saved_beside(file, result.path) + note
 
-    def _copy_deleted(self, original: _Original, result: Edited) -> str:
-        """Copy the table before it loses all points, or what the page does not show. Returns a note about that."""
+    def _back_up_if_needed(self, original: _Original, result: PendingSave) -> str:
+        """Back up the table if Save deletes it, or rows that the page does not show. Returns a note for the user."""
         if not result.path.exists():
             return ""
-        lines = result.table.deleted_unseen(self._meta.used_range) - {0}  # 0: a row that was added in this edit
-        if result.data and lines <= original.copied:
+        lines = result.table.deleted_lines_with_hidden_data(self._meta.used_range) - {
+            0
+        }  # 0: a row that was added in this edit
+        if result.data and lines <= original.backed_up_lines:
             return ""
-        note = copied(result.path) if result.data else copied(result.path, "no point is left, so it was deleted")
-        original.copied |= lines
+        note = back_up(result.path) if result.data else back_up(result.path, "no point is left, so it was deleted")
+        original.backed_up_lines |= lines
         return note

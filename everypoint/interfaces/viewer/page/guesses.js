@@ -25,8 +25,9 @@ export class Guesses {
     if (query && !query.guess && !this.of(point) && !hasQuery(point.labels, this.range)) this.known.set(point.id, { guess: labelOf(query, this.range) });
   }
 
-  // Whether the server is to track a point into the open frames.
-  lacks = (point) => {
+  // Whether a point has no visible label in the open frames, and its guess is missing or out of date.
+  // A placeholder of keep() has no `from`, so it is always out of date.
+  needsGuess = (point) => {
     const known = this.known.get(point.id);
     return Boolean(known || this.ofAll) && !hasQuery(point.labels, this.range) && !same(known?.from, visibleOf(point));
   };

@@ -14,22 +14,23 @@ export const hasQuery = (labels, range) => labels.some(({ t, visible }) => visib
 // The label of a visible place.
 export const labelOf = ({ t, x, y }, { start, stride }) => ({ t: start + stride * t, x, y, visible: true });
 
-// The query and then the corrections; none if there is no query. guess: the { t, x, y } from which a point is tracked
-// if it has no visible label here. That is no label, and is never saved.
+// Convert labels to the open frames: the query first, then the corrections. Returns [] if there is no query.
+// If no visible label is in these frames, `guess` ({ t, x, y } in the whole video) is the query. It is never saved,
+// and it is `covered` if its frame is labelled as occluded.
 export const placesOf = (labels, range, guess = null) => {
-  const start = hasQuery(labels, range) ? null : guess;
-  const keepsFrame = ({ t }) => isOpen(t, range) && t !== start?.t;
-  const taken = new Set([...labels.filter(keepsFrame), ...start ? [start] : []].map(({ t }) => stepOf(t, range)));
+  const guessed = hasQuery(labels, range) ? null : guess;
+  const keepsFrame = ({ t }) => isOpen(t, range) && t !== guessed?.t;
+  const labelled = new Set([...labels.filter(keepsFrame), ...guessed ? [guessed] : []].map(({ t }) => stepOf(t, range)));
   const places = labels.flatMap((label) => {
-    const end = label.until === undefined ? {} : { until: Math.min(stepOf(label.until, range), range.frames - 1) };
-    if (keepsFrame(label)) return [{ ...label, t: stepOf(label.t, range), ...end }];
+    const extent = label.until === undefined ? {} : { until: Math.min(stepOf(label.until, range), range.frames - 1) };
+    if (keepsFrame(label)) return [{ ...label, t: stepOf(label.t, range), ...extent }];
     let t = Math.max(stepOf(label.t, range) + 1, 0); // an occlusion starts in its first open frame without a label
-    while (taken.has(t)) t += 1;
-    if (label.until === undefined || t > end.until) return [];
-    taken.add(t);
-    return [{ ...label, t, ...end }];
+    while (labelled.has(t)) t += 1;
+    if (label.until === undefined || t > extent.until) return []; // it concerns no open frame
+    labelled.add(t);
+    return [{ ...label, t, ...extent }];
   });
-  if (start) return [{ ...start, t: stepOf(start.t, range), visible: true, guess: true, covered: Boolean(labelAt(labels, start.t)) }, ...places];
+  if (guessed) return [{ ...guessed, t: stepOf(guessed.t, range), visible: true, guess: true, covered: Boolean(labelAt(labels, guessed.t)) }, ...places];
   const query = places.find(({ visible }) => visible);
   return query ? [query, ...places.filter((place) => place !== query)] : [];
 };

@@ -142,7 +142,7 @@ export class Videos {
   // Show the points that have no visible label in the open frames where tracking them from their labels leads.
   async carry() {
     const { app, app: { points } } = this;
-    const wanted = points.all.filter(points.guesses.lacks);
+    const wanted = points.all.filter(points.guesses.needsGuess);
     if (!wanted.length || this.carrying === points) return;
     this.carrying = points;
     if (wanted.some(({ places }) => !places.length)) app.say("Tracking the saved points to these frames …");

@@ -12,7 +12,7 @@ from torch import Tensor
 
 from everypoint.base.artifacts.long_tracks import LongTracks
 from everypoint.config.models import RayDraws
-from everypoint.motion.omnimotion.error_maps import LEAST_PER_FRAME, ErrorMaps
+from everypoint.motion.omnimotion.error_maps import MATCHES_PER_FRAME, ErrorMaps
 from everypoint.motion.omnimotion.sampler import MatchErrors, RaySampler
 from everypoint.motion.training import schedules
 from everypoint.motion.training.batches import Batch, SamplingRun
@@ -32,7 +32,7 @@ class MiningTrackSampler(TrackSampler):
         offsets = self.rows.new_tensor([0, len(trainable)])
         self._errors = MatchErrors(offsets, self._pair, 1, trainable, quantile=RaySampler.hard_quantile)
         adjacent = self.rows[~self._to_next_frame(self.rows).occluded]
-        self._adjacent = adjacent[:: len(adjacent) // (LEAST_PER_FRAME * tracks.frames) | 1]
+        self._adjacent = adjacent[:: len(adjacent) // (MATCHES_PER_FRAME * tracks.frames) | 1]
 
     def draw_hard(self, step: int, count: int | None = None) -> Batch:
         """The batch of a step, with the share ``hard_share`` drawn by error."""

@@ -54,7 +54,7 @@ def test_errors_that_are_not_finite_give_valid_draws(mining, error):
 
 
 def test_maps_follow_their_own_period_and_measure_fewer_matches_than_are_drawn_meanwhile(monkeypatch):
-    monkeypatch.setattr("everypoint.motion.omnimotion.sampler.LEAST_PER_FRAME", 1)
+    monkeypatch.setattr("everypoint.motion.omnimotion.sampler.MATCHES_PER_FRAME", 1)
     options = RayDraws(pairs=4, points=20, mining="error-maps", maps_every=5)
     sampler, measured = RaySampler(camera_matches(), options, RUN._replace(scale=1.0)), {}
     for step in range(11):

@@ -211,7 +211,7 @@ def test_rates_are_halved_after_every_fifth():
 @pytest.mark.slow
 def test_a_sweep_measures_rows_that_were_not_drawn(monkeypatch):
     made = trainer()
-    monkeypatch.setattr("everypoint.motion.omnimotion.training.MEASURING_COST", 1e-3)  # all of them
+    monkeypatch.setattr("everypoint.motion.omnimotion.training.DRAWN_PER_MEASURED", 1e-3)  # all of them
     for step in range(3):
         made.step(step)
     rows = made.sampler.all_rows
