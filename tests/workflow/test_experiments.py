@@ -92,10 +92,8 @@ def test_a_ready_experiment_runs(name, benchmark):
     variants = list(READY[name].get("variants") or READY[name]["methods"])
     if name == "omnimotion-ladder":  # the other rungs have the same stages
         variants = ["paper", "surface-losses"]
-    if name == "omnimotion-cpu":  # its other baseline gives the same tracks in this scene
-        variants = ["raft-chained", "small"]
     own = {"full": {"optimize": {"steps": 6}, "model": {"losses": {"ramp_steps": 6}}, "features": None}}
-    own |= {"raft-chained": {"flow": DIS}, "small": {key: TINY[key] for key in ("flow", "features", "optimize")}}
+    own |= {"raft-chained": {"flow": DIS}}
     on_tracks = {key: TINY[key] for key in ("flow", "features", "long_tracks", "optimize")}
     own |= {"omnimotion-long-tracks": on_tracks, "cadex-long-tracks": on_tracks | {"depth": benchmark.cadex["depth"]}}
     own |= {"paper": {"flow": DIS}, "surface-losses": {"long_tracks": TINY["long_tracks"]}}
