@@ -31,9 +31,10 @@ def test_every_measurement_is_shown_and_every_row_has_its_origin():
     shown = {name for page in tables.PAGES for name in tables.BLOCK.findall(page.read_text("utf-8"))}
     assert shown >= set(tables.definitions())
     shown |= {column.suite for table in tables.definitions().values() for column in table.columns}
-    assert shown >= set(catalogue().measurements)
+    listed = {*catalogue().measurements, *catalogue().unrepeatable}
+    assert shown >= listed
     for path in RESULTS.glob("*.csv"):
-        assert path.name.partition(".")[0] in catalogue().measurements
+        assert path.name.partition(".")[0] in listed
         for row in read_rows(path):
             assert row.get("source") or (row["version"] and row["commit"] and row["processor"]), path.name
             assert row.get("source") or row["libraries"], path.name
