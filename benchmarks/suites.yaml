@@ -112,8 +112,8 @@ scripts:
   shards-planning: {command: speed/shards.py plan 1000 100000, by_name: true}
   shards-job: {command: speed/shards.py job 30, by_name: true}
 
-# These need changed copies of the authors' trainers, so `make results` leaves their files as they are.
-unrepeatable: [authors-omnimotion, authors-cadex]
+# No script here measures these, so `make results` leaves their files as they are. RESULTS.md has their methods.
+unrepeatable: [authors-omnimotion, authors-cadex, small-omnimotion]
 
 # The clips of `make accuracy`. Without the built data, only the rendered scenes remain.
 gate:

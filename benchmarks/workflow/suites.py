@@ -73,7 +73,7 @@ class Catalogue(Strict):
     trackers: dict[str, Tracker]
     suites: dict[str, Suite]
     scripts: dict[str, Script] = {}
-    unrepeatable: list[str] = []  # files of results that were measured with code outside this repository
+    unrepeatable: list[str] = []  # files of results that no script of this repository measures
     gate: list[Suite] = []
     probes: list[Suite] = []  # one without a list of trackers is for all
 
