@@ -68,6 +68,7 @@ IN_GUIDES = [
     "model.prior_scale",
     "model.sampler.hard_share",
     "model.sampler.long_points",
+    "model.sampler.maps_every",
     "model.sampler.mining",
     "model.sampler.pairs",
     "model.sampler.points",
