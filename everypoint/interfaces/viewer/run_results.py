@@ -25,6 +25,7 @@ from everypoint.interfaces.viewer.deleted import is_missing
 from everypoint.interfaces.viewer.document.items import Marked
 from everypoint.interfaces.viewer.expected import expected_files
 from everypoint.interfaces.viewer.snapshot import Snapshot
+from everypoint.interfaces.viewer.stored_meta import TRACKS
 from everypoint.interfaces.viewer.videos import Video
 from everypoint.pipeline.clip.runs import META
 
@@ -55,7 +56,7 @@ class RunResults:
     @functools.cached_property
     def presets(self) -> dict[str, Path]:
         """The presets with results that can be opened, and their tracks."""
-        return self._archives("tracks/[!.]*/tracks.npz")
+        return self._archives(TRACKS)
 
     @functools.cached_property
     def models(self) -> dict[str, Path]:

@@ -27,7 +27,7 @@ class Cuda(Backend):
 
     def __init__(self, matmul: str, *, half_precision: bool) -> None:
         super().__init__("float16" if half_precision else matmul)
-        self._replacements = HALF_FORMS if half_precision else {}
+        self._replacements = {rectified_sum: _compiled_sum} | (HALF_FORMS if half_precision else {})
 
     @override
     def step(self) -> contextlib.AbstractContextManager[None]:
@@ -39,8 +39,11 @@ class Cuda(Backend):
         with run_by(None):
             if operation in self._replacements:
                 return self._replacements[operation](*arguments, **options)
-            fusable = _gathered_sum if operation is rectified_sum else operation
-            return run_compiled_in_training(fusable, *arguments, **options)
+            return run_compiled_in_training(operation, *arguments, **options)
+
+
+def _compiled_sum(table: Tensor, rows: Tensor, weights: Tensor, slope: float) -> Tensor:
+    return run_compiled_in_training(_gathered_sum, table, rows, weights, slope)
 
 
 def _gathered_sum(table: Tensor, rows: Tensor, weights: Tensor, slope: float) -> Tensor:

@@ -86,9 +86,8 @@ class PointsFile(Sidecar):
         """Back up the table if Save deletes it, or rows that the page does not show. Returns a note for the user."""
         if not result.path.exists():
             return ""
-        lines = result.table.deleted_lines_with_hidden_data(self._meta.used_range) - {
-            0
-        }  # 0: a row that was added in this edit
+        lines = result.table.deleted_lines_with_hidden_data(self._meta.used_range)
+        lines.discard(0)  # a row that was added in this edit
         if result.data and lines <= original.backed_up_lines:
             return ""
         note = back_up(result.path) if result.data else back_up(result.path, "no point is left, so it was deleted")
