@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import importlib
+import pkgutil
 from typing import Annotated, Any, ClassVar, Literal, NamedTuple
 
 from pydantic import ConfigDict, Field, PositiveFloat, PositiveInt, model_validator
@@ -27,15 +27,28 @@ class ModelMethod(Method):
     ``track_training`` and ``match_training`` name modules whose ``trainer_for(data, setup)`` returns its trainer.
     """
 
-    track_training: ClassVar[str] = "everypoint.motion.training.on_tracks"
+    track_training: ClassVar[str] = "everypoint.motion.on_tracks.training"
     match_training: ClassVar[str] = ""  # empty: it learns from long tracks alone
     uses_prior: ClassVar[bool] = False  # whether the model starts from a depth prior
     has_rays: ClassVar[bool] = False  # whether a pixel costs a whole ray, through a field that learns last
     grows_batch: ClassVar[bool] = False  # whether longer videos get larger batches instead of more steps
 
-    def build(self, frames: int, frame_size: tuple[int, int], seed: int) -> Any:
+    def build(self, frames: int, frame_size: tuple[int, int], seed: int, *, on_tracks: bool = False) -> Any:
         """A new model for a video of ``frames`` frames of (H, W)."""
-        return importlib.import_module(self.implementation).MODEL(frames, frame_size, self, seed)
+        return pkgutil.resolve_name(self.model_class(on_tracks=on_tracks))(frames, frame_size, self, seed)
+
+    def model_class(self, *, on_tracks: bool) -> str:
+        """The class of the model as ``module:name``. A plug-in's own ``implementation`` is never replaced."""
+        subclass = self._subclass(on_tracks=on_tracks) if self.implementation.startswith("everypoint.") else None
+        return subclass or f"{self.implementation}:MODEL"
+
+    def _subclass(self, *, on_tracks: bool) -> str | None:
+        """The subclass of ``MODEL`` that long tracks or these options need, if any."""
+        return None
+
+    def trainer_module(self, *, on_tracks: bool) -> str:
+        """The module whose ``trainer_for`` trains the model on long tracks, or else on matches."""
+        return self.track_training if on_tracks else self.match_training
 
     @property
     def batch(self) -> int:
@@ -92,7 +105,7 @@ class Lattice(ModelMethod):
     """Affine couplings that are read from lattices, and a depth map. It learns from long tracks alone."""
 
     kind: Literal["lattice"] = "lattice"
-    implementation: ClassVar[str] = "everypoint.motion.lattice.model"
+    implementation: ClassVar[str] = "everypoint.motion.on_tracks.lattice"
     grows_batch: ClassVar[bool] = True  # every step updates all lattices, so more steps would take quadratic time
 
     blocks: PositiveInt = Field(6, description="Number of couplings.")
@@ -143,6 +156,12 @@ class NvpOptions(Options):
     freeze_code: Annotated[float, Field(ge=0, le=1)] | None = Field(
         None, description="Share of the steps after which the codes are frozen. Null: never."
     )
+
+    @property
+    def is_variant(self) -> bool:
+        """Whether these options need more than the published bijection."""
+        additions = self.encoding, self.network, self.code_length, self.freeze_code
+        return self.axes != "random" or self.code != "gabor" or any(value is not None for value in additions)
 
 
 class FieldOptions(Options):
@@ -238,13 +257,19 @@ class RayField(_InBox):
     """OmniMotion: rays through a canonical field of colour and density."""
 
     kind: Literal["field"] = "field"
-    implementation: ClassVar[str] = "everypoint.motion.omnimotion.variants.model"
+    implementation: ClassVar[str] = "everypoint.motion.omnimotion.method"
     match_training: ClassVar[str] = "everypoint.motion.omnimotion.training"
-    track_training: ClassVar[str] = "everypoint.motion.omnimotion.variants.on_tracks"
+    track_training: ClassVar[str] = "everypoint.motion.on_tracks.field_training"
     has_rays: ClassVar[bool] = True
 
     field: FieldOptions = FieldOptions()
     losses: FieldLosses = FieldLosses()
+
+    def _subclass(self, *, on_tracks: bool) -> str | None:
+        if on_tracks:
+            return "everypoint.motion.on_tracks.omnimotion:GuidedModel"
+        is_variant = self.nvp.is_variant or self.field.encoding != "none"
+        return "everypoint.motion.omnimotion.variants.model:VariantModel" if is_variant else None
 
     def step_cost(self, size: Size) -> StepCost:
         samples, wide = self.sampler.pairs * self.sampler.points * self.field.samples, (self.nvp.hidden / 256) ** 2
@@ -272,6 +297,9 @@ class Pixels(_InBox):
         "Useful with a constant prior.",
     )
     losses: PixelLosses = PixelLosses()
+
+    def _subclass(self, *, on_tracks: bool) -> str | None:
+        return "everypoint.motion.on_tracks.omnimotion:SteadyDepthModel" if on_tracks else None
 
     def step_cost(self, size: Size) -> StepCost:
         points = self.sampler.pairs * self.sampler.points
@@ -321,7 +349,7 @@ class Cadex(_OnPlanes):
     """CaDeX++: couplings on feature planes and a depth map that starts from a prior."""
 
     kind: Literal["cadex"] = "cadex"
-    implementation: ClassVar[str] = "everypoint.motion.cadex.variants"
+    implementation: ClassVar[str] = "everypoint.motion.cadex.method"
     match_training: ClassVar[str] = "everypoint.motion.cadex.training"
     uses_prior: ClassVar[bool] = True
 
@@ -339,6 +367,9 @@ class Cadex(_OnPlanes):
     )
     sampler: CadexDraws = CadexDraws()
     losses: CadexLosses = CadexLosses()
+
+    def _subclass(self, *, on_tracks: bool) -> str | None:
+        return "everypoint.motion.on_tracks.cadex:SteadyCadex" if on_tracks or self.time_grids == "frames" else None
 
     def step_cost(self, size: Size) -> StepCost:
         batch = self.sampler.pairs * self.sampler.points + 2 * self.sampler.long_points

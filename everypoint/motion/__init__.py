@@ -3,10 +3,10 @@
 preset               paper                             folder       trainer
 omnimotion, -lite    Wang et al. 2023; first thesis    omnimotion   omnimotion.training
 omnimotion-depth     second thesis                     omnimotion   omnimotion.variants.depth_maps
-omnimotion-fast      ours, after Wang et al.           omnimotion   omnimotion.variants.on_tracks
 cadex, -nomatch      Song et al. 2024                  cadex        cadex.training
-cadex-fast           ours, after Song et al.           cadex        training.on_tracks
-motion-model         ours                              lattice      training.on_tracks
+omnimotion-fast      ours, after Wang et al.           on_tracks    on_tracks.field_training
+cadex-fast           ours, after Song et al.           on_tracks    on_tracks.training
+motion-model         ours                              on_tracks    on_tracks.training
 stored models only   ours                              planes
 
 Begin with ``model``, the interface of all, or with a paper's ``method``. ``fit`` trains a model, ``inference``

@@ -23,9 +23,9 @@ from everypoint.config.extensions.functions import passed_functions, passing
 from everypoint.config.extensions.used import installed_code, plugins_in
 from everypoint.config.models import ModelMethod
 from everypoint.errors import ArtifactError, MissingPackageError
-from everypoint.motion.layers.replaced import build_model
 from everypoint.motion.model import VideoModel
 from everypoint.motion.probes import CURE, check_probes, mapped_probes
+from everypoint.motion.restoring import restored_model
 from everypoint.motion.windows import WindowedModel
 
 SCHEMA_VERSION = 1  # of the file
@@ -94,8 +94,8 @@ def check_reloading(model: VideoModel) -> None:
     """Raise :class:`MissingPackageError` before a fit, if the plug-ins of its model would differ after loading."""
     if not plugins_in(model.options):
         return
-    twin = build_model(model.options, model.frames, model.frame_size, model.plugin_seed)
-    twin.load_state_dict(_on_host(model.state_dict()))
+    state = _on_host(model.state_dict())
+    twin = restored_model(model.options, model.frames, model.frame_size, model.plugin_seed, state)
     if model.long_tracks is not None:
         twin.keep(model.long_tracks)
     twin = twin.to(next(model.parameters()).device)
@@ -177,8 +177,8 @@ def _rebuilt(content: dict[str, Any], path: str | os.PathLike[str]) -> Any:
     try:
         options = method_from(ModelMethod, content["options"])
         plugins = list(plugins_in(options))
-        model = build_model(options, content["frames"], tuple(content["frame_size"]), content.get("plugin_seed", 0))
-        model.load_state_dict(content["state"])
+        size, seed = tuple(content["frame_size"]), content.get("plugin_seed", 0)
+        model = restored_model(options, content["frames"], size, seed, content["state"])
     except MissingPackageError as error:
         raise MissingPackageError(f"{path} cannot be loaded", error.what, error.cure) from error
     except Exception as error:

@@ -26,6 +26,7 @@ from everypoint.data.video.views import enlarged
 from everypoint.errors import ArtifactError, InputError
 from everypoint.motion.files import check_reloading, read_model, save_model
 from everypoint.motion.model import covers
+from everypoint.motion.restoring import weight_shapes
 from everypoint.motion.training.loop import Fitting
 from everypoint.motion.training.pictures import Pictures
 from everypoint.motion.training.setup import Prior, Setup
@@ -135,14 +136,10 @@ def _start_from(path: Path, trainer: Trainer, video: VideoMeta) -> None:
         own = range(first, first + video.frames)
         windows = list(finished.windows)
         finished = finished.window(windows.index(own)) if own in windows else None
-    if finished is None or _shapes(finished) != _shapes(trainer.model):
+    if finished is None or weight_shapes(finished) != weight_shapes(trainer.model):
         why = "that model has another shape or other temporal windows, as those of earlier releases may"
         raise InputError(f"the fit of {video.name} cannot start from {path}", why, "start from a variant of its preset")
     trainer.start_from(finished)
-
-
-def _shapes(model: torch.nn.Module) -> dict[str, torch.Size]:
-    return {name: values.shape for name, values in model.state_dict().items()}
 
 
 def _matches(path: Path, video: str) -> Matches:
@@ -177,5 +174,5 @@ def prepare(
     depth: Prior | None = None,
 ) -> Trainer:
     """Model, sampler and optimiser of one video, ready for step 0; the arguments are those of :class:`Setup`."""
-    module = preset.model.track_training if isinstance(data, LongTracks) else preset.model.match_training
+    module = preset.model.trainer_module(on_tracks=isinstance(data, LongTracks))
     return importlib.import_module(module).trainer_for(data, Setup(preset, device, seed, images, depth))

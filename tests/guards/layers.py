@@ -66,16 +66,15 @@ ORDERS = {
     ),
     "everypoint.motion": (
         "layers model training.camera",
-        "training.batches",
+        "restoring training.batches",
         "cadex.losses cadex.networks omnimotion.losses omnimotion.networks",
-        "cadex.method lattice omnimotion.method",  # so no method imports a back end
+        "cadex.method omnimotion.method on_tracks.lattice",  # so no method imports a back end
         "backends",
         "inference probes",
         "windows",
         "files fitted_map training",
-        "fit inference.tracker omnimotion",  # the tracker opens stored models
-        "cadex",
-        "imported planes",
+        "cadex fit inference.tracker omnimotion",  # the tracker opens stored models
+        "imported on_tracks planes",
     ),
     "everypoint.applications": ("measure", "reconstruction", "exports report", "segmentation", "propagate"),
     "everypoint.pipeline": ("jobs", "clip", "stages", "plan", "shards"),

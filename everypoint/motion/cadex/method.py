@@ -221,6 +221,9 @@ class CadexModel(VideoModel):
         return torch.sigmoid(4 * (1 - (z - stored) / (DEPTH_ERROR * stored.abs().clamp(min=1e-6))))
 
 
+MODEL = CadexModel
+
+
 class Pinhole:
     """X = ((x - c_x) d / f, (y - c_y) d / f, d), f = W / (2 tan(fov / 2)), c the middle of the frame (CaDeX++)."""
 

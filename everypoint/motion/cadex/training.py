@@ -11,7 +11,6 @@ from everypoint.config.models import CadexLosses
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.motion.cadex.method import CadexModel, objective
 from everypoint.motion.cadex.sampler import CadexSampler
-from everypoint.motion.omnimotion.schedules import flow_difference
 from everypoint.motion.training.batches import Batch
 from everypoint.motion.training.schedules import scale_of
 from everypoint.motion.training.setup import Setup
@@ -75,6 +74,11 @@ class CadexTrainer(Trainer):
         """Limit the norm of the depth maps' gradient, as published, and rare spikes of the bijection's."""
         self.optimizer.clip_spike(self.optimizer.groups[0], SPIKE)
         torch.nn.utils.clip_grad_norm_(self.model.depth.parameters(), DEPTH_CLIP)
+
+
+def flow_difference(step: int, scale: float, weight: float) -> float:
+    """CaDeX++: weight of the flow differences, which rises evenly to ``weight`` at step 50,000."""
+    return min(step / scale / 500_000, 0.1) * weight / 0.1
 
 
 def long_range(step: int, scale: float = 1.0, weight: float = 1.0) -> float:

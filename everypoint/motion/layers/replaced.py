@@ -34,10 +34,10 @@ def seeded(seed: int) -> Iterator[None]:
         yield
 
 
-def build_model(options: ModelMethod, frames: int, size: tuple[int, int], seed: int) -> Any:
+def build_model(options: ModelMethod, frames: int, size: tuple[int, int], seed: int, *, on_tracks: bool = False) -> Any:
     """A new model. It remembers its seed, from which its plug-ins draw the same numbers again when it is loaded."""
     with seeded(seed) if plugins_in(options) else contextlib.nullcontext():
-        model = options.build(frames, size, seed)
+        model = options.build(frames, size, seed, on_tracks=on_tracks)
     model.plugin_seed = seed
     return model
 

@@ -53,6 +53,12 @@ class CanonicalField(nn.Module):
         raw = self.net(self.encode(contract(points)))
         return raw[..., :3].sigmoid(), alpha_of(raw[..., 3])
 
+    def grey_net(self) -> dict[str, Tensor]:
+        """Weights of the network that give the same opacities, but only grey, so that a file shows no frame."""
+        state = {name: values.clone() for name, values in self.net.state_dict().items()}
+        state["last.weight"][:3], state["last.bias"][:3] = 0, 0
+        return state
+
 
 @operation
 def contract(points: Tensor) -> Tensor:
@@ -91,6 +97,7 @@ class NvpBijection(Chain):
     precision = torch.float64
     shift_limit = 8.0  # the box of a frame is 2 wide
     zoom_limit = 2.0  # of the affine map's log scales
+    codes_frozen = False  # only variants freeze them
     times: Tensor
 
     def __init__(self, frames: int, options: NvpOptions, generator: torch.Generator) -> None:
@@ -358,6 +365,13 @@ class OmniMotionModel(BoxModel):
         score, threshold = self.hidden(xy, z, frame, parts).clamp(0, 1), self.options.field.occlusion_th
         seen = 1 - 0.5 * score / threshold
         return torch.where(score > threshold, 0.49 * (1 - score) / (1 - threshold), seen.clamp_min(0.5))
+
+    @override
+    def state_without_pictures(self) -> dict[str, Tensor]:
+        return self.state_dict() | {f"field.net.{name}": values for name, values in self.field.grey_net().items()}
+
+
+MODEL = OmniMotionModel
 
 
 def sample_depths(count: int, near: float, far: float, u: Tensor | None, like: Tensor) -> Tensor:

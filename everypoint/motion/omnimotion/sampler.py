@@ -9,10 +9,8 @@ Each step draws B pairs (id1, id2) and P matches per pair:
 * Matches are rows of the table, drawn with replacement: evenly, or at first by the count maps if the table does not
   already follow them. Later, a share of them is drawn in proportion to their accumulated error, or to the error map of
   their frame (:mod:`everypoint.motion.omnimotion.error_maps`).
-* Half of the pairs are swapped. If id2 hides a point, it has no match in the other direction, and its omega is 0.
 
-Pairs without a trainable row are never drawn. A frame without a pair in the window waits until the window is large
-enough. A draw depends only on (seed, step) and on the sampler's state, which are the errors.
+A draw depends only on (seed, step) and on the sampler's state, which are the errors.
 """
 
 from __future__ import annotations
@@ -26,21 +24,20 @@ from torch import Tensor
 
 from everypoint.base.artifacts.matches import Matches
 from everypoint.config.models import RayDraws
-from everypoint.errors import ArtifactError, InputError
+from everypoint.errors import InputError
 from everypoint.motion.omnimotion.count_maps import CountMaps
 from everypoint.motion.omnimotion.error_maps import EVERY_STEPS, MATCHES_PER_FRAME, ErrorMaps
 from everypoint.motion.training import schedules
 from everypoint.motion.training.batches import (
     Batch,
-    Sampler,
     SamplingRun,
-    between,
     by_weight,
     mix,
     random_numbers,
     rows_by_weight,
     running_sums,
 )
+from everypoint.motion.training.pairs import PairSampler
 
 _TURNS = 2**62  # not a step: random stream of the orders of frames
 _SECOND_TOP = 2.0**40  # integer weight that stands for a share of 1
@@ -53,11 +50,8 @@ _UNSEEN = -1.0  # error of a match that was never measured
 _SAMPLE = 100_000  # matches from which the quantile is estimated
 
 
-class RaySampler(Sampler):
-    """Draws batches of R = B * P matches, pair by pair. ``run.scale`` stretches the growth of the window.
-
-    Raises :class:`InputError` if the table has no row to train on, and :class:`ArtifactError` if it lists a pair twice.
-    """
+class RaySampler(PairSampler):
+    """OmniMotion's choice of frames, and its hard mining. ``run.scale`` stretches the growth of the window."""
 
     start_interval, grow_every = 20, 2000  # largest gap at the start, and published steps after which it grows by one
     adjacent_floor = 0.5  # fixed weight of each adjacent frame; the others in the window add up to 1
@@ -66,9 +60,6 @@ class RaySampler(Sampler):
 
     def __init__(self, matches: Matches, options: RayDraws, run: SamplingRun) -> None:
         super().__init__(matches, options, run)
-        first = np.concatenate([[0], np.cumsum(self._trainable)])[matches.offsets]  # of each pair in ``all_rows``
-        self._first = self._tensor(first)
-        self._prepare_frames(matches, np.diff(first))
         self._turns = mix(self.seed, _TURNS)
         self._hard_from = schedules.step_of(self.hard_start, run.steps)
         self.by_maps = bool(options.hard_share) and options.mining == "error-maps"
@@ -86,57 +77,13 @@ class RaySampler(Sampler):
             first_frame, trainable = self.pairs[:, 0].contiguous(), self._tensor(self._trainable)
             self._errors = MatchErrors(self.offsets, first_frame, self.frames, trainable, quantile=self.hard_quantile)
 
-    def _prepare_frames(self, matches: Matches, rows: np.ndarray) -> None:
-        """Build the tables of candidates per frame from the number of trainable rows [P] per pair."""
-        i, j = matches.pairs.T.astype(np.int64)
-        if len(np.unique(i * matches.frames + j)) < len(i):
-            raise ArtifactError("the table of matches is damaged", "it names a pair twice", "delete it and run again")
-        use = (rows > 0) & (i != j)
-        if not use.any():
-            raise InputError("there is no match to train on", cure="look at filter.json")
-        valid = np.zeros((matches.frames, matches.frames), np.int64)  # 0: never drawn
-        valid[i[use], j[use]] = np.maximum(matches.valid_count[use], 1)
-        pair_of = np.full_like(valid, -1)
-        pair_of[i[use], j[use]] = np.flatnonzero(use)
-        nearest = np.full(matches.frames, np.iinfo(np.int64).max)  # smallest gap of each frame's candidates
-        np.minimum.at(nearest, i[use], np.abs(i - j)[use])
-        order = np.argsort(nearest, kind="stable")[: np.count_nonzero(valid.any(1))]
-        self._nearest_sorted = nearest[order].tolist()
-        self._valid, self._pair_of, self._nearest, self._by_nearest = map(
-            self._tensor, (valid, pair_of, nearest, order)
-        )
-
-    def largest_gap(self, step: int) -> int:
-        """Half-width of the window at a step; at least the smallest available gap."""
-        window = schedules.grown(step, self.start_interval, 1, self.grow_every, self.scale)
-        return max(min(window, self.frames - 1), self._nearest_sorted[0])
+    def window(self, step: int) -> int:
+        """The largest gap at a step."""
+        return schedules.grown(step, self.start_interval, 1, self.grow_every, self.scale)
 
     def mines(self, step: int) -> bool:
         """Whether a step draws in proportion to accumulated errors."""
         return self._errors is not None and step >= self._hard_from
-
-    def draw(self, step: int) -> Batch:
-        """The batch of a step."""
-        return self._draw(step, self.options.points, by_error=self.mines(step))
-
-    def candidates(self, step: int, factor: int) -> tuple[Batch, int]:
-        return self._draw(step, factor * self.options.points, by_error=False), self.options.pairs
-
-    def _draw(self, step: int, points: int, *, by_error: bool) -> Batch:
-        pairs = self.options.pairs
-        uniform = random_numbers(self.seed, step, pairs * (3 + points), self.device)
-        u_first, u_second, u_swap, u_point = uniform.split([pairs, pairs, pairs, pairs * points])
-        gap = self.largest_gap(step)
-        first = self._errors.frames(self._nearest <= gap, u_first) if by_error else self._in_turn(step, gap)
-        pair = self._pair_of[first, self._second(first, gap, u_second)]
-        u_point = u_point.reshape(pairs, points)
-        if self._count_maps is None or self.mines(step):  # they end with hard mining, also for candidates
-            rows = self.all_rows[between(self._first[pair, None], self._first[pair + 1, None], u_point)]
-        else:
-            rows = self._count_maps.rows(pair, u_point)
-        if by_error:
-            rows = torch.where(self._hard_points, self._errors.rows(pair, u_point), rows)
-        return self._batch(rows.flatten(), (u_swap < 0.5).repeat_interleave(points, output_size=pairs * points), gap)
 
     def sweep_rows(self, part: int, parts: int) -> Tensor:
         """Every ``parts``-th trainable row, from ``part`` on; the last row fills up parts that are shorter."""
@@ -176,6 +123,22 @@ class RaySampler(Sampler):
         if self._errors is not None:
             self._errors.load_state(state)
 
+    def _first_frames(self, step: int, uniform: Tensor, *, by_error: bool) -> Tensor:
+        gap = self.largest_gap(step)
+        return self._errors.frames(self._nearest <= gap, uniform) if by_error else self._in_turn(step, gap)
+
+    def _second_weights(self, away: Tensor, valid: Tensor) -> Tensor:
+        """Weights of id2: normalised over the window, then those of adjacent frames set."""
+        share = valid / valid.sum(1, keepdim=True).double()
+        share = torch.where((away == 1) & (valid > 0), self.adjacent_floor, share)
+        return (share * _SECOND_TOP).ceil().long()
+
+    def _rows(self, step: int, pair: Tensor, uniform: Tensor, *, by_error: bool) -> Tensor:
+        if self._count_maps is not None and not self.mines(step):  # they end with hard mining, also for candidates
+            return self._count_maps.rows(pair, uniform)
+        even = super()._rows(step, pair, uniform, by_error=False)
+        return torch.where(self._hard_points, self._errors.rows(pair, uniform), even) if by_error else even
+
     def _in_turn(self, step: int, gap: int) -> Tensor:
         """id1 [B]: the next B frames of an endless sequence of random orders."""
         pairs, frames = self.options.pairs, bisect_right(self._nearest_sorted, gap)
@@ -185,21 +148,6 @@ class RaySampler(Sampler):
             order = random_numbers(self._turns, turn, frames, self.device).argsort()
             orders.append(self._by_nearest[:frames][order])
         return torch.cat(orders)[start % frames : start % frames + pairs]
-
-    def _second(self, first: Tensor, gap: int, uniform: Tensor) -> Tensor:
-        """id2 [B] for id1 [B]: weights normalised over the window, then those of adjacent frames set."""
-        away = (torch.arange(self.frames, device=self.device) - first[:, None]).abs()  # [B, T]
-        valid = self._valid[first] * (away <= gap)
-        share = valid / valid.sum(1, keepdim=True).double()
-        share = torch.where((away == 1) & (valid > 0), self.adjacent_floor, share)
-        return by_weight((share * _SECOND_TOP).ceil().long(), uniform[:, None])[:, 0]
-
-    def _batch(self, rows: Tensor, swapped: Tensor, gap: float) -> Batch:
-        _, i, j, xy_i, xy_j, *_, occluded = self.gather(rows)
-        omega = torch.cos(((i - j).abs() - 1) * (torch.pi / 2 / gap)) * ~(swapped & occluded)
-        i, j = torch.where(swapped, j, i), torch.where(swapped, i, j)
-        xy_i, xy_j = torch.where(swapped[:, None], xy_j, xy_i), torch.where(swapped[:, None], xy_i, xy_j)
-        return Batch(rows, i, j, xy_i, xy_j, omega, swapped, occluded)
 
 
 def _adjacent_rows(matches: Matches, trainable: np.ndarray) -> np.ndarray:

@@ -1,1 +1,1 @@
-"""What the training of all models shares: the loop, the optimiser, batches, schedules, and training on long tracks."""
+"""What the training of all models shares: the loop, the optimiser, schedules, and the draw of pairs."""

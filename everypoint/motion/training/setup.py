@@ -27,7 +27,7 @@ class Setup(NamedTuple):
 
     def model_of(self, data: Matches | LongTracks) -> Any:
         """A new model, on the host."""
-        return build_model(self.preset.model, data.frames, data.size, self.seed)
+        return build_model(self.preset.model, data.frames, data.size, self.seed, on_tracks=isinstance(data, LongTracks))
 
     def run(self, steps: int, scale: float = 1.0) -> SamplingRun:
         """What a sampler must know about a run of so many steps."""

@@ -15,6 +15,7 @@ from everypoint.errors import ResourceError, first_line
 from everypoint.motion.backends import choice
 from everypoint.motion.backends.check import Trial
 from everypoint.motion.inference.pixel_map import PixelMap
+from everypoint.motion.restoring import load_weights
 from everypoint.motion.training import schedules
 from everypoint.motion.training.adam import Adam
 from everypoint.motion.training.batches import Batch
@@ -264,7 +265,7 @@ class Trainer:
 
     def start_from(self, finished: nn.Module) -> None:
         """Take the weights of a finished model of the same shape, before step 0."""
-        self.model.load_state_dict(finished.state_dict())
+        load_weights(self.model, finished.state_dict())
         self.plugins.parameters.load_values(getattr(finished, "loss_state", None) or {})
         self.warm_started = True
 

@@ -18,7 +18,7 @@ from everypoint.config.presets import changed_preset, load_preset, preset_names
 from everypoint.errors import ConfigError
 from everypoint.motion.fit import _prior_scale, prepare
 from everypoint.motion.inference.tracker import open_tracker
-from everypoint.motion.training import on_tracks
+from everypoint.motion.on_tracks import training as on_tracks
 from everypoint.trackers.base import TrackInputs
 from tests.plugins import install
 from tests.stages import steps_of
@@ -147,7 +147,7 @@ def one_start(monkeypatch):
 
     for name in ("camera_of", "track_depths", "depth_maps"):
         monkeypatch.setattr(on_tracks, name, once(getattr(on_tracks, name)))
-    monkeypatch.setattr("everypoint.motion.omnimotion.variants.field.LEVELS", ((8, 8, 8), (4, 4, 4)))
+    monkeypatch.setattr("everypoint.motion.on_tracks.field.LEVELS", ((8, 8, 8), (4, 4, 4)))
     monkeypatch.setattr("everypoint.motion.omnimotion.training.SWEEP_EVERY", 0)  # each step would sweep and refresh
     monkeypatch.setattr("everypoint.motion.omnimotion.networks.AFFINE_HIDDEN", 8)
     monkeypatch.setattr("everypoint.motion.backends.cpu.backend.LOOPS", {})

@@ -15,12 +15,12 @@ from torch.utils._pytree import tree_leaves, tree_map_only
 from everypoint.motion.backends.base import Backend
 from everypoint.motion.backends.cpu import layers
 from everypoint.motion.cadex.method import CadexBijection
-from everypoint.motion.lattice.model import LatticeBijection
 from everypoint.motion.layers.couplings import Chain, Pass
 from everypoint.motion.layers.linear import dense, perceptron
 from everypoint.motion.layers.operations import plain, run_by
 from everypoint.motion.omnimotion.method import NvpBijection
 from everypoint.motion.omnimotion.networks import GaborNet
+from everypoint.motion.on_tracks.lattice import LatticeBijection
 
 # The modules of the loops, which are slow to import. Each has the functions ``suits`` and ``through``.
 LOOPS = {NvpBijection: "omnimotion", CadexBijection: "cadex", LatticeBijection: "lattice"}

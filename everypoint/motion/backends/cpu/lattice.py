@@ -1,6 +1,6 @@
 """The chain of lattice couplings and its gradient as compiled loops.
 
-:meth:`everypoint.motion.lattice.model.LatticeBijection.couple` is the plain form.
+:meth:`everypoint.motion.on_tracks.lattice.LatticeBijection.couple` is the plain form.
 """
 
 import math

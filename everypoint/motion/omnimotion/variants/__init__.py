@@ -1,9 +1,8 @@
-"""What the thesis variants, our fast presets and plug-ins change in :mod:`everypoint.motion.omnimotion.method`.
+"""What the two thesis variants and plug-ins change in :mod:`everypoint.motion.omnimotion.method`.
 
-``model``, ``bijection`` and ``field`` subclass its three parts. With the options of ``omnimotion`` they change nothing.
+preset             model                                                         objective
+omnimotion-lite    ``model``: a ``hashgrid``, frozen codes, an encoded field     the published one, without L_reg
+omnimotion-depth   ``depth_maps``: one depth per pixel instead of the field      ``depth_maps.objective``
 
-preset                  changes                                          objective
-omnimotion-lite         ``hashgrid``, frozen codes, an encoded field     the published one, without L_reg
-omnimotion-depth        one depth per pixel instead of the field         ``depth_maps.objective``
-omnimotion-fast, -raft  long tracks, guided rays, a grid of opacities    three phases in ``on_tracks``
+Both have the ``bijection`` of this folder.
 """

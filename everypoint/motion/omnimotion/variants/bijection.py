@@ -19,7 +19,7 @@ class VariantBijection(NvpBijection):
     """Its codes may come from a hash grid, have a fixed length, and be frozen."""
 
     frozen: Tensor
-    is_frozen: Tensor
+    is_frozen: Tensor  # ``codes_frozen`` tells the same without reading a tensor
 
     def __init__(self, frames: int, options: NvpOptions, generator: torch.Generator) -> None:
         super().__init__(frames, options, generator)
@@ -28,7 +28,6 @@ class VariantBijection(NvpBijection):
         self._code_length = options.code_length
         self.register_buffer("frozen", torch.zeros(frames, options.code_features))
         self.register_buffer("is_frozen", torch.zeros((), dtype=torch.bool))
-        self.codes_frozen = False  # the same as ``is_frozen``, without reading a tensor
 
     @override
     def new_code_net(self, options: NvpOptions, generator: torch.Generator) -> nn.Module:

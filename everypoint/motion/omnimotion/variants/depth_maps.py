@@ -16,10 +16,10 @@ from everypoint.config.optimize import OptimizeOptions
 from everypoint.motion.layers.grids import OCCLUSION_DEPTH, DepthGrid, normalise_depth
 from everypoint.motion.model import Anchor, Transported
 from everypoint.motion.omnimotion import losses
-from everypoint.motion.omnimotion.method import FrameParts, Terms, acceleration_of, by_pair
+from everypoint.motion.omnimotion.method import BoxModel, FrameParts, Terms, acceleration_of, by_pair
 from everypoint.motion.omnimotion.sampler import RaySampler
 from everypoint.motion.omnimotion.training import RayTrainer
-from everypoint.motion.omnimotion.variants.model import SteadyBoxModel
+from everypoint.motion.omnimotion.variants.bijection import VariantBijection
 from everypoint.motion.training.batches import Batch
 from everypoint.motion.training.schedules import PUBLISHED_STEPS
 from everypoint.motion.training.setup import Setup
@@ -37,8 +37,10 @@ class PixelsTraced(NamedTuple):
     z: Tensor  # [R] its depth in frame j, to be compared with ``depth(xy_j, j)``
 
 
-class PixelDepthModel(SteadyBoxModel):
+class PixelDepthModel(BoxModel):
     """Maps pixels between any two frames by their own depth and a bijection."""
+
+    bijection_type = VariantBijection
 
     def __init__(self, frames: int, frame_size: tuple[int, int], options: Pixels, seed: int) -> None:
         super().__init__(frames, frame_size, options, torch.Generator().manual_seed(seed))

@@ -16,7 +16,7 @@ from everypoint.interfaces.viewer.server import make_server
 from everypoint.interfaces.viewer.tracking import improving
 from everypoint.interfaces.viewer.videos import find_videos
 from everypoint.motion.files import save_model
-from everypoint.motion.lattice.model import LEVELS
+from everypoint.motion.on_tracks.lattice import LEVELS
 from tests.browser import until
 from tests.unit.interfaces.viewer import made, test_page
 from tests.unit.interfaces.viewer.test_page_answers import at, expect_place, page_of

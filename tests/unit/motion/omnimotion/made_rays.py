@@ -81,7 +81,7 @@ class Slabs(nn.Module):
 
     def __init__(self, opacity: float = 1.0) -> None:
         super().__init__()
-        self.alpha, self.opacity = opacity, None  # no grid of opacities
+        self.alpha = opacity
 
     def forward(self, at: Tensor) -> tuple[Tensor, Tensor]:
         x, _, z = at.unbind(-1)

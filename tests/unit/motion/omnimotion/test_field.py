@@ -8,7 +8,7 @@ from pydantic import ValidationError
 
 from everypoint.config.models import FieldOptions, RayField
 from everypoint.motion.omnimotion.method import contract
-from everypoint.motion.omnimotion.variants.field import VariantField
+from everypoint.motion.omnimotion.variants.model import VariantField
 
 SMALL = {"hidden": 16, "layers": 2}
 

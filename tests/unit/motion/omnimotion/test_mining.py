@@ -11,7 +11,7 @@ from everypoint.config.presets import load_preset
 from everypoint.errors import InputError
 from everypoint.motion.fit import prepare
 from everypoint.motion.omnimotion.sampler import RaySampler
-from everypoint.motion.omnimotion.variants.track_mining import MiningTrackSampler
+from everypoint.motion.on_tracks.mining import MiningTrackSampler
 from everypoint.motion.training.batches import SamplingRun
 from tests.unit.motion.training.made import SIZE, camera_matches, same_state
 from tests.unit.motion.training.test_no_sync import RAYS, SMALL, watched

@@ -287,9 +287,9 @@ def test_equal_seeds_give_equal_models():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("frozen", [False, True])
-@pytest.mark.parametrize("changes", [{}, {"nvp": {"code": "hash"}}], ids=["gabor", "hash"])
-def test_saved_and_loaded_model_traces_bit_for_bit(tmp_path, frozen, changes):
-    made = omnimotion(wild=2.0, seed=11, **changes)
+@pytest.mark.parametrize("code", ["gabor", "hash"])
+def test_saved_and_loaded_model_traces_bit_for_bit(tmp_path, frozen, code):
+    made = omnimotion(wild=2.0, seed=11, nvp={"code": code, "freeze_code": 0.5 if frozen else None})
     xy, i, j = points(100, FRAMES)
     if frozen:
         made.bijection.freeze()

@@ -10,9 +10,9 @@ import torch.nn.functional as F
 from everypoint.config.presets import load_preset
 from everypoint.motion.files import load_model, save_model
 from everypoint.motion.inference.readout import depth_map, model_tracks
-from everypoint.motion.training import surface as surfaces
+from everypoint.motion.on_tracks import surface as surfaces
+from everypoint.motion.on_tracks.sampler import TrackSampler
 from everypoint.motion.training.batches import SamplingRun
-from everypoint.motion.training.track_sampler import TrackSampler
 from tests.unit.motion.training.made import same_state
 from tests.unit.supervision.long_tracks import made
 from tests.unit.supervision.long_tracks.made import FRAMES, KINDS, SIZE

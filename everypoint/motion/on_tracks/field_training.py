@@ -17,15 +17,15 @@ from everypoint.config.optimize import OptimizeOptions
 from everypoint.config.tracking.long_tracks import TrackLosses
 from everypoint.motion.omnimotion.method import Ray, Traced, composite
 from everypoint.motion.omnimotion.training import frame_colours, freeze_codes
-from everypoint.motion.omnimotion.variants import track_objectives
-from everypoint.motion.omnimotion.variants.model import GUIDED, VariantModel
-from everypoint.motion.omnimotion.variants.track_mining import MiningTrackSampler
+from everypoint.motion.on_tracks import field_objective
+from everypoint.motion.on_tracks.mining import MiningTrackSampler
+from everypoint.motion.on_tracks.omnimotion import GUIDED, GuidedModel
+from everypoint.motion.on_tracks.sampler import TrackSampler
+from everypoint.motion.on_tracks.surface import Surface
+from everypoint.motion.on_tracks.training import TrackTrainer, started, surface_terms
 from everypoint.motion.training import schedules
 from everypoint.motion.training.batches import Batch, mix, random_numbers
-from everypoint.motion.training.on_tracks import TrackTrainer, started, surface_terms
 from everypoint.motion.training.setup import Setup
-from everypoint.motion.training.surface import Surface
-from everypoint.motion.training.track_sampler import TrackSampler
 from everypoint.motion.training.trainer import StepSettings, Trainer
 
 SHARES = 0.6, 0.35  # of the steps in the first two phases
@@ -47,12 +47,12 @@ class Given(NamedTuple):
 class FieldTrackTrainer(TrackTrainer):
     """Also takes ``images`` uint8 [T, H, W, 3], the working frames, on the device of the model."""
 
-    model: VariantModel
+    model: GuidedModel
     at_once, held_out_matches = 1024, 512  # rays have many samples
 
     def __init__(
         self,
-        model: VariantModel,
+        model: GuidedModel,
         sampler: TrackSampler,
         surface: Surface,
         losses: TrackLosses,
@@ -151,11 +151,11 @@ class FieldTrackTrainer(TrackTrainer):
 
     def _rendering_terms(self, batch: Batch, ray: Ray | Traced) -> dict[str, Tensor]:
         colours = frame_colours(self._images, batch.xy_i, batch.i)
-        return track_objectives.field_terms(self.model, ray, colours, self._surface_of(batch))
+        return field_objective.field_terms(self.model, ray, colours, self._surface_of(batch))
 
     def _ray_terms(self, batch: Batch, places: Tensor, parts: Any) -> dict[str, Tensor]:
         traced = self.model.trace(batch.xy_i, batch.i, batch.j, parts, places)
-        terms = track_objectives.ray_terms(self.model, batch, traced, parts, self.weights.scale)
+        terms = field_objective.ray_terms(self.model, batch, traced, parts, self.weights.scale)
         return terms | self._rendering_terms(batch, traced)
 
     @override

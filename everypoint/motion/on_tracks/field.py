@@ -1,4 +1,4 @@
-"""OmniMotion's canonical field with the variants' options: encoded points, and opacities from a grid."""
+"""OmniMotion's canonical field with opacities from a grid."""
 
 from functools import partial
 from typing import Any, override
@@ -8,9 +8,8 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from everypoint.config.models import FieldOptions
-from everypoint.motion.layers.replaced import PluginEncoding
 from everypoint.motion.omnimotion.method import CanonicalField
-from everypoint.motion.omnimotion.networks import Periodic
+from everypoint.motion.omnimotion.variants.model import VariantField
 
 LEVELS = (40, 80, 112), (20, 20, 28)  # nodes along z, y and x; the coarse level fills the gaps between rays
 GAIN = 25.0  # of the nodes, so that they learn at the rate of the field's network
@@ -18,30 +17,24 @@ EMPTY = -3.0  # log-odds of the opacity of a sample before training
 SPREAD = 3.5  # standard deviations around the mean within which the box lies
 
 
-class VariantField(CanonicalField):
-    """The built-in encoding of a contracted point u has 63 numbers: u, then sines and cosines of 2^k u, k = 0..9."""
+class GridField(VariantField):
+    """The network gives only the colours, once the field has a grid. Some stored models have none."""
 
     def __init__(self, options: FieldOptions, generator: torch.Generator) -> None:
-        encode: Periodic | PluginEncoding | None = None
-        if options.plugin_encoding:
-            encode = PluginEncoding(options.plugin_encoding, 3, generator)
-        elif options.encoding != "none":
-            encode = Periodic(10, scale_pi=False, damped=options.damp_waves)
-        super().__init__(options, generator, encode)
-        self._untrained = partial(CanonicalField, options, encode=encode)  # for ``grey_net``
-        self.opacity: OpacityGrid | None = None  # replaces the network's in a model that learns from long tracks
+        super().__init__(options, generator)
+        encode = None if isinstance(self.encode, nn.Identity) else self.encode
+        self._untrained = partial(CanonicalField, options, encode=encode)
+        self.opacity: OpacityGrid | None = None
 
     @override
     def forward(self, points: Tensor) -> tuple[Tensor, Tensor]:
         colour, alpha = super().forward(points)
         return colour, alpha if self.opacity is None else self.opacity(points)
 
+    @override
     def grey_net(self) -> dict[str, Tensor]:
-        """Weights of the network that give the same opacities, but only grey. Beside a grid, they are untrained."""
-        net = self.net if self.opacity is None else self._untrained(torch.Generator().manual_seed(0)).net
-        state = {name: values.clone() for name, values in net.state_dict().items()}
-        state["last.weight"][:3], state["last.bias"][:3] = 0, 0
-        return state
+        """Beside a grid, the whole network is replaced by an untrained one."""
+        return (super() if self.opacity is None else self._untrained(torch.Generator().manual_seed(0))).grey_net()
 
     @override
     def _load_from_state_dict(self, state_dict: dict[str, Any], prefix: str, *args: Any, **options: Any) -> None:

@@ -14,9 +14,9 @@ from everypoint.base.artifacts.long_tracks import LongTracks
 from everypoint.config.models import RayDraws
 from everypoint.motion.omnimotion.error_maps import MATCHES_PER_FRAME, ErrorMaps
 from everypoint.motion.omnimotion.sampler import MatchErrors, RaySampler
+from everypoint.motion.on_tracks.sampler import TrackSampler
 from everypoint.motion.training import schedules
 from everypoint.motion.training.batches import Batch, SamplingRun
-from everypoint.motion.training.track_sampler import TrackSampler
 
 
 class MiningTrackSampler(TrackSampler):

@@ -2,7 +2,6 @@
 
 from typing import NamedTuple, override
 
-import numpy as np
 import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
@@ -101,7 +100,10 @@ class Origin(NamedTuple):
 
 
 class LatticeModel(VideoModel):
-    """Maps pixels between any two frames. A frame's space is [-1, 1]^3."""
+    """Maps pixels between any two frames. A frame's space is [-1, 1]^3.
+
+    The coarsest level learns the camera's motion, so a followed subject stays in the lattices.
+    """
 
     appearance: Tensor  # int8 [T, h, w, C]
 
@@ -111,10 +113,6 @@ class LatticeModel(VideoModel):
         height, width = (max(2, round(side * options.depth_scale)) for side in frame_size)
         self.depth = DepthGrid(frames, (height, width), frame_size)
         self.register_buffer("appearance", torch.zeros(frames, 1, 1, 0, dtype=torch.int8), persistent=False)
-
-    @override
-    def set_camera(self, homographies: np.ndarray) -> None:
-        """Do nothing. The coarsest level learns the camera's motion, so a followed subject stays in the lattices."""
 
     @override
     def roughness(self) -> Tensor:

@@ -6,7 +6,7 @@ it: otherwise its lattices lose the subject in long pans.
 
 import logging
 from collections.abc import Iterable, Iterator
-from typing import Any, NamedTuple, override
+from typing import Any, NamedTuple, cast, override
 
 import numpy as np
 import torch
@@ -21,10 +21,11 @@ from everypoint.motion.inference.pixel_map import PixelMap
 from everypoint.motion.layers.grids import normalise_depth
 from everypoint.motion.layers.reductions import robust_distance
 from everypoint.motion.model import VideoModel
+from everypoint.motion.on_tracks.camera import SteadyModel
+from everypoint.motion.on_tracks.sampler import TrackSampler
+from everypoint.motion.on_tracks.surface import CELLS, Surface
 from everypoint.motion.training.batches import Batch
 from everypoint.motion.training.setup import Setup
-from everypoint.motion.training.surface import CELLS, Surface
-from everypoint.motion.training.track_sampler import TrackSampler
 from everypoint.motion.training.trainer import StepSettings, Trainer
 from everypoint.supervision.long_tracks.camera import camera_of, depth_paths
 from everypoint.supervision.long_tracks.first_depth import depth_maps, track_depths
@@ -193,13 +194,13 @@ def started(tracks: LongTracks, setup: Setup) -> tuple[Any, Surface, TrackLosses
         first = torch.from_numpy(depth_maps(tracks, layered(tracks, track_depths(tracks, camera))))
         first = first if preset.optimize.depth_from_tracks else torch.zeros_like(first)
         losses = losses.model_copy(update={"prior": 0.0})
-    if preset.optimize.compensate_camera:
-        model.set_camera(camera)
     model.keep(tracks)
     model.calibrated = True
     model.start_without_prior()
-    if model.steady.maps is not None:  # else the model has no such compensation
-        model.set_paths(depth_paths(tracks, first.numpy(), model.steady.maps[0].view(-1, 2, 3).numpy()))
+    if preset.optimize.compensate_camera and isinstance(model, SteadyModel):
+        model.set_camera(camera)
+        into_plane = cast(Tensor, model.steady.maps)[0].view(-1, 2, 3)
+        model.set_paths(depth_paths(tracks, first.numpy(), into_plane.numpy()))
     options = preset.optimize.model_copy(update={"steps": preset.work(tracks.tracked_frames)[0]})
     return model.to(setup.device), Surface(first, tracks.size, torch.device(setup.device)), losses, options
 

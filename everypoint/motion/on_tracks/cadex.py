@@ -1,4 +1,4 @@
-"""What ``cadex-fast`` changes in CaDeX++'s model. With the options of ``cadex``, it changes nothing."""
+"""What ``cadex-fast`` changes in CaDeX++'s model."""
 
 import functools
 from typing import override
@@ -9,14 +9,15 @@ from torch import Tensor
 from everypoint.motion.cadex.method import NO_PRIOR, CadexBijection, CadexModel
 from everypoint.motion.cadex.networks import TimeGrid
 from everypoint.motion.model import Transported
+from everypoint.motion.on_tracks.camera import SteadyModel
 
 RELIEF = 0.12  # half of the range of depths in training on long tracks
 # Time grids that tell all frames apart from the first step on.
 PER_FRAME = functools.partial(TimeGrid, factors=(2.5, 7.5, 20), scale=0.1)
 
 
-class VariantModel(CadexModel):
-    """The model of kind ``cadex``. On long tracks, it needs no depth prior, and its frames follow the camera."""
+class SteadyCadex(SteadyModel, CadexModel):
+    """Needs no depth prior. Its frames follow the camera, and its time grids may have a node per frame."""
 
     @override
     def new_bijection(self, generator: torch.Generator) -> CadexBijection:
@@ -39,6 +40,3 @@ class VariantModel(CadexModel):
     def into_frames(self, points: Tensor, frame: Tensor, like: Tensor) -> Transported:
         xy, z = super().into_frames(points, frame, like)
         return Transported(self.steady(xy, frame, back=True, z=z), z)
-
-
-MODEL = VariantModel

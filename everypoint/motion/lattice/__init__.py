@@ -1,1 +1,0 @@
-"""Our own model, ``motion-model``: affine couplings that are read from lattices. It learns from long tracks alone."""
