@@ -46,9 +46,10 @@ class ModelMethod(Method):
         """The subclass of ``MODEL`` that long tracks or these options need, if any."""
         return None
 
-    def trainer_module(self, *, on_tracks: bool) -> str:
+    @classmethod
+    def trainer_module(cls, *, on_tracks: bool) -> str:
         """The module whose ``trainer_for`` trains the model on long tracks, or else on matches."""
-        return self.track_training if on_tracks else self.match_training
+        return cls.track_training if on_tracks else cls.match_training
 
     @property
     def batch(self) -> int:

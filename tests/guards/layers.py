@@ -36,7 +36,7 @@ ORDERS = {
         "applications matches shards tracking",
         "cotracker_cost user",
         "trackers",
-        "effects extensions.used inference",
+        "effects extensions.used inference method_code",
         "presets",
         "variants",
         "load",

@@ -1,4 +1,4 @@
-"""A digest of a plug-in's code and data files, without comments, layout and definitions that it never uses."""
+"""Digests of code and its data files, without comments, layout and the definitions that it never uses."""
 
 import ast
 import functools
@@ -11,6 +11,7 @@ from everypoint.config.extensions.package_files import ProjectFiles
 WHOLE = "*"  # stands for all names of a module
 IMPORTERS = ("import_module", "__import__")  # functions that import by a computed name
 DEFINITIONS = (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)
+IMPORTS = (ast.Import, ast.ImportFrom)
 Reference = tuple[str, str]  # a module, and a name at its top level
 
 
@@ -19,55 +20,106 @@ def source_digest(module: str, name: str = WHOLE, more_modules: Iterable[str] = 
 
     ``more_modules`` count as a whole. A module without a source file has a constant digest.
     """
-    package, pending = _Package(ProjectFiles(module)), {(module, name), *((other, WHOLE) for other in more_modules)}
-    seen, statements = set(), set()
-    defined_names = functools.cache(_defined_names)
-    while pending:
-        if (reference := pending.pop()) in seen:
-            continue
-        seen.add(reference)
-        owner, wanted = reference
-        for statement in package.statements(owner):
-            if statement in statements:  # all its references are known
-                continue
-            defined = defined_names(statement)
-            if isinstance(statement, (ast.Import, ast.ImportFrom)) and defined and wanted != WHOLE:
-                pending.update(package.imports(owner, statement, wanted))
-            elif wanted == WHOLE or wanted in defined or not defined:
-                statements.add(statement)
-                pending.update(package.references(owner, statement))
+    package = Package(ProjectFiles(module))
+    seen, statements = package.reached({(module, name), *((other, WHOLE) for other in more_modules)})
     modules = sorted({owner for owner, _ in seen})
     code = [ast.unparse(one) for owner in modules for one in package.statements(owner) if one in statements]
     data = sorted({digest for owner in modules for digest in package.data_digests(owner, statements)})
     return hashlib.sha256(ascii([name, sorted(seen), code, *data]).encode()).hexdigest()[:12]
 
 
-def _defined_names(statement: ast.stmt) -> set[str]:
+def module_digests(package: Package, roots: Iterable[Reference]) -> dict[str, str]:
+    """One digest for each module of a package whose code the ``roots`` use, of only that code.
+
+    The order of definitions does not count, nor does the place from which a name of the same package is imported.
+    """
+    seen, statements = package.reached(roots)
+    digests = {}
+    for module in sorted({owner for owner, _ in seen}):
+        used = [one for one in package.statements(module) if one in statements and not isinstance(one, IMPORTS)]
+        if used:
+            code = map(package.syntax, sorted(used, key=lambda one: sorted(package.defined_names(one))))
+            imported = [one for one in package.bindings(module) if {(module, one[0]), (module, WHOLE)} & seen]
+            digests[module] = hashlib.sha256(ascii([*code, sorted(imported)]).encode()).hexdigest()[:12]
+    return digests
+
+
+def _syntax(node: object) -> str:
+    """A tree as text that is the same in all versions of Python, unlike that of ``ast.dump`` or ``ast.unparse``.
+
+    New versions add fields, which are empty in code that does not use them, so empty fields are left out.
+    """
+    if isinstance(node, ast.Name):
+        return node.id
+    if isinstance(node, ast.Constant):
+        return ascii(node.value)
+    if isinstance(node, ast.AST):
+        fields = [f"{name}={_syntax(value)}" for name in node._fields if (value := getattr(node, name, None))]
+        return f"{type(node).__name__}({','.join(fields)})"
+    return f"[{','.join(map(_syntax, node))}]" if isinstance(node, list) else ascii(node)
+
+
+def _defined_names(statement: ast.stmt, inert_decorators: Container[str]) -> set[str]:
     """The names that a statement defines. Empty, so that it always counts, unless it is a plain definition."""
     if isinstance(statement, DEFINITIONS):
-        return set() if statement.decorator_list else {statement.name}  # a decorator may register it
-    if isinstance(statement, (ast.Import, ast.ImportFrom)):
+        may_register = any(_last_name(one) not in inert_decorators for one in statement.decorator_list)
+        return set() if may_register else {statement.name}
+    if isinstance(statement, IMPORTS):
         return set(map(_bound_name, statement.names)) - {WHOLE}
     if isinstance(statement, ast.Assign) and all(isinstance(target, ast.Name) for target in statement.targets):
         return set(map(ast.unparse, statement.targets))
     return set()
 
 
+def _last_name(function: ast.expr) -> str:
+    """``c`` for ``a.b.c`` or for ``c``; empty for other expressions."""
+    return function.attr if isinstance(function, ast.Attribute) else getattr(function, "id", "")
+
+
 def _bound_name(alias: ast.alias) -> str:
     return alias.asname or alias.name.partition(".")[0]
 
 
-class _Package:
-    """The parsed source of a plug-in."""
+class Package:
+    """The parsed source of a plug-in or a method. Its ``inert_decorators`` are known to register nothing."""
 
-    def __init__(self, files: ProjectFiles) -> None:
-        self._files = files
+    def __init__(self, files: ProjectFiles, inert_decorators: Container[str] = ()) -> None:
+        self._files, self._file = files, functools.cache(files.file)
         self._parsed: dict[str, list[ast.stmt]] = {}
+        self.defined_names = functools.cache(functools.partial(_defined_names, inert_decorators=inert_decorators))
+        self.syntax = functools.cache(_syntax)
+        self._references = functools.cache(lambda module, statement: set(self.references(module, statement)))
+
+    def reached(self, roots: Iterable[Reference]) -> tuple[set[Reference], set[ast.stmt]]:
+        """All names that the ``roots`` may use, directly or not, and the statements that define them."""
+        pending, seen, statements = set(roots), set[Reference](), set[ast.stmt]()
+        while pending:
+            seen.add(reference := pending.pop())
+            owner, wanted = reference
+            for statement in self.statements(owner):
+                if statement in statements:  # all its references are known
+                    continue
+                defined = self.defined_names(statement)
+                if defined and wanted != WHOLE and wanted not in defined:
+                    continue
+                if isinstance(statement, IMPORTS) and defined and wanted != WHOLE:
+                    pending |= set(self.imports(owner, statement, wanted)) - seen
+                else:
+                    statements.add(statement)
+                    pending |= self._references(owner, statement) - seen
+        return seen, statements
+
+    def bindings(self, module: str) -> Iterator[tuple[str, str, str]]:
+        """For each name that a module imports at its top: that name, its original one, and its module if foreign."""
+        for statement in (one for one in self.statements(module) if isinstance(one, IMPORTS)):
+            source = statement.module or "" if isinstance(statement, ast.ImportFrom) else ""
+            is_own = source.partition(".")[0] == module.partition(".")[0]
+            yield from ((_bound_name(alias), alias.name, "" if is_own else source) for alias in statement.names)
 
     def statements(self, module: str) -> list[ast.stmt]:
         """The top level of a module, without docstrings; empty for the modules of other packages."""
         if module not in self._parsed:
-            self._parsed[module] = _parse(file.read_bytes()) if (file := self._files.file(module)) else []
+            self._parsed[module] = _parse(file.read_bytes()) if (file := self._file(module)) else []
         return self._parsed[module]
 
     def data_digests(self, module: str, used: Container[ast.stmt]) -> Iterator[str]:
@@ -83,9 +135,9 @@ class _Package:
         for node in ast.walk(statement):
             if isinstance(node, ast.Name):
                 yield module, node.id
-            elif isinstance(node, (ast.Import, ast.ImportFrom)):
+            elif isinstance(node, IMPORTS):
                 yield from self.imports(module, node, WHOLE)
-            elif isinstance(node, ast.Call) and ast.unparse(node.func).endswith(IMPORTERS):
+            elif isinstance(node, ast.Call) and _last_name(node.func).endswith(IMPORTERS):
                 texts = [str(part.value) for part in ast.walk(node) if isinstance(part, ast.Constant)]
                 for text in texts or [module]:
                     yield from ((other, WHOLE) for other in self._files.modules_named_by(text))
@@ -101,7 +153,7 @@ class _Package:
                         yield parent, WHOLE
                 continue
             source = statement.module or ""
-            is_package = (file := self._files.file(module)) is not None and file.stem == "__init__"
+            is_package = (file := self._file(module)) is not None and file.stem == "__init__"
             if 0 < statement.level <= module.count(".") + is_package:
                 parent = module if is_package else module.rpartition(".")[0]
                 source = importlib.util.resolve_name("." * statement.level + source, parent)
@@ -114,7 +166,13 @@ def _parse(source: bytes) -> list[ast.stmt]:
         tree = ast.parse(source)
     except SyntaxError, ValueError:  # the job that imports this module reports it
         return [ast.Expr(ast.Constant(source))]
-    for node in ast.walk(tree):
-        if isinstance(node, (ast.Module, *DEFINITIONS)) and ast.get_docstring(node) is not None:
-            node.body = node.body[1:]
+    _remove_docstrings(tree)
     return tree.body
+
+
+def _remove_docstrings(node: ast.AST) -> None:
+    if isinstance(node, (ast.Module, *DEFINITIONS)) and ast.get_docstring(node, clean=False) is not None:
+        node.body = node.body[1:]
+    for child in ast.iter_child_nodes(node):
+        if not isinstance(child, ast.expr):  # which contains no definitions
+            _remove_docstrings(child)

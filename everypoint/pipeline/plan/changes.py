@@ -15,6 +15,7 @@ OPTIONS, FILES, INPUTS = "options have changed", "their files have changed", "th
 FORCED, MISSING, DAMAGED = "that was requested", "its result is missing", "their files are missing or damaged"
 NAMES = "their names have changed"
 UNKNOWN = "they are unfinished, or an earlier release has made them in another way"
+NO_CODE = "an earlier release has not recorded the code that made them"
 KEPT = "The store keeps the former results until `everypoint clean`."
 
 logger = logging.getLogger(__name__)
@@ -41,6 +42,8 @@ def difference(found: Key | None, wanted: Key) -> str:
         causes.append(f"{OPTIONS} ({shown(some([_values(path, found, wanted) for path in options], OPTIONS_SHOWN))})")
     if plugins := _differing(then.get("plugins"), now.get("plugins")):
         causes += [] if options else [f"the code of the plug-in {shown(some(plugins, OPTIONS_SHOWN))} has changed"]
+    if (files := _differing(then.get("code"), now.get("code"))) and not options:  # other options may use other code
+        causes.append(f"the code in {shown(some(files, OPTIONS_SHOWN))} has changed" if "code" in then else NO_CODE)
     phrases = {
         "version": f"an update of everypoint has corrected the stage {now.get('stage')}",
         "files": FILES,

@@ -1,7 +1,7 @@
 """Fixes a run's options and videos when it starts.
 
-A job on a cluster reads the Snakefile again, hours later. By then its owner may have edited the configuration or a list
-of clips, and the job would derive other keys than its driver. So jobs read this file instead.
+A job on a cluster reads the Snakefile again, hours later. By then its owner may have edited the configuration, a list
+of clips or a model's code, and the job would derive other keys than its driver. So jobs read this file instead.
 """
 
 import json
@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import fingerprint_of
+from everypoint.config.method_code import Digests, assume_digests, code_of_presets
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import ConfigError, ResourceError, ends_with_a_sentence
 from everypoint.pipeline.plan.make import CACHE, make_plan
@@ -28,6 +29,7 @@ class FrozenRun(NamedTuple):
     entries: list[Entry]
     digests: dict[str, str]  # of the user's files
     forced: list[str]  # rules and files
+    code: dict[str, Digests]  # of the motion models; a stage that then finds other code refuses to run
 
 
 def pass_on_to_jobs(workflow: Any) -> None:
@@ -45,6 +47,7 @@ def freeze(plan: Plan, keys: dict[str, Any], source: str, forced: Collection[str
     for earlier in set(path.parent.glob("run-*.json")) - {path}:
         earlier.unlink(missing_ok=True)
     values = {"keys": keys, "source": source, "entries": entries, "digests": plan.videos.digests, "forced": [*forced]}
+    values["code"] = {code.name: code.digests() for code in code_of_presets(plan.presets.values())}
     atomic.write_text(path, json.dumps(values, default=str))  # write_json would sort variants, and lose infinities
     os.environ[VARIABLE] = path.as_posix()
 
@@ -72,4 +75,5 @@ def _load() -> FrozenRun | None:
     if not os.path.exists(path):
         raise ResourceError("this job is no longer wanted", "a run with other options or videos has started since")
     values = atomic.read_json(path)
+    assume_digests(values["code"])
     return FrozenRun(**values | {"entries": list(map(Entry.from_json, values["entries"]))})

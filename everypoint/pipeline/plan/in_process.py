@@ -25,6 +25,7 @@ from everypoint.base.numerics.modes import default_modes
 from everypoint.config.extensions.functions import passed_functions
 from everypoint.config.extensions.used import plugins_in
 from everypoint.config.load import parse_config
+from everypoint.config.method_code import distrust_edited_code
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.variants import Run, runs_of
 from everypoint.data.video.decoding.decode import STILL_FPS
@@ -74,6 +75,7 @@ def fit(
         warn_of_fit(footage, name, preset)
         given: dict[str, Any] = {"objects": None, "labels": labels}
         if folder or store:
+            distrust_edited_code([preset])
             (kept := Store.of(work, store)).register(work)
             objects_key = fingerprint_of(labels_key(labels, meta)) if labels else ""
             given |= {"store": kept, "frames": _frames_key(footage), "objects_key": objects_key}
@@ -114,6 +116,7 @@ def run_stage(stage: str, video: str | os.PathLike[str], folder: str | os.PathLi
     config = parse_config(keys, "run_stage")
     runs = runs_of(config, "run_stage")
     name = list(runs)[-1]
+    distrust_edited_code([runs[name].preset])
     opened = open_footage(video, STILL_FPS, config.frames.model_dump(), "run_stage", runs[name].preset)
     footage = replace(opened, config=config)
     needed = (step for wanted in Chain(Video.of(footage), runs).wanted([name]) for step in wanted.with_inputs())

@@ -8,6 +8,7 @@ from typing import cast
 from everypoint.base.artifacts.long_tracks import Labels
 from everypoint.base.artifacts.runs.fit_log import SNAPSHOTS
 from everypoint.base.artifacts.video import VideoMeta, load_meta
+from everypoint.config.method_code import fit_code
 from everypoint.config.trackers import ModelPreset
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
@@ -96,6 +97,7 @@ STAGE = Stage(
     unkeyed=("annotations",),  # snapshots never change the fit
     reads_source=lambda step, _: bool(step.options.optimize.score_every) and step.entry.kind == "tapvid",
     methods=lambda step: [step.options.model, step.options.optimize],
+    code=lambda step: fit_code(step.options),
     loads_bundled_weights=True,
     gpu_speed=60.0,
     fits=True,

@@ -6,6 +6,7 @@ import numpy as np
 
 from everypoint.base.artifacts import atomic
 from everypoint.config.cost import Cost
+from everypoint.config.method_code import readout_code
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
 from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, gpu_by_preset
@@ -35,6 +36,7 @@ STAGE = Stage(
     per="preset",
     role=Role.PRESENTATION,
     outputs=("pseudo_depth.npy",),
+    code=lambda _: readout_code(),
     gpu_speed=60.0,
     gpu_choice=gpu_by_preset,
     cost=_cost,

@@ -12,6 +12,7 @@ from everypoint.base.artifacts.runs.key import UNFINISHED
 from everypoint.base.artifacts.stored_tracks import load_tracks, save_tracks, save_tracks_csv
 from everypoint.base.artifacts.video import load_meta
 from everypoint.config.cost import Cost
+from everypoint.config.method_code import readout_code
 from everypoint.config.trackers import PluginPreset, Preset
 from everypoint.data.video.sources.discover import Entry
 from everypoint.pipeline.clip.footage import Footage
@@ -121,6 +122,7 @@ STAGE = Stage(
     kept=("tracks.npz",),
     relabel=relabel,
     reads_source=lambda step, frames: not step.arguments.get("resized") and load_meta(frames).shrunk,
+    code=lambda step: readout_code(step.options),
     weights=lambda step: [] if step.options.fits_model else [step.options],  # a fitted model needs none
     loads_bundled_weights=True,
     gpu_speed=8.0,

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from everypoint.base.artifacts.folder import FolderWriter
 from everypoint.config.cost import NOTES, Cost
+from everypoint.config.method_code import readout_code
 from everypoint.config.sections import DenseOptions
 from everypoint.config.trackers import Preset
 from everypoint.data.video.sources.discover import Entry
@@ -81,6 +82,7 @@ STAGE = Stage(
     per="preset",
     role=Role.PRESENTATION,
     ignored=lambda step: ("dense.methods",) if _has_model(step.options) else ("dense.methods", "dense.cell"),
+    code=lambda step: readout_code(step.options),
     weights=lambda step: [] if step.options.fits_model else [step.options],  # a fitted model needs none
     loads_bundled_weights=True,
     gpu_speed=8.0,

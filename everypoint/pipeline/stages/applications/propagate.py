@@ -9,6 +9,7 @@ from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.runs import events, notes
 from everypoint.config.applications.segmentation import Segmentation
 from everypoint.config.cost import Cost
+from everypoint.config.method_code import readout_code
 from everypoint.config.sections import PaintOptions
 from everypoint.config.trackers import Preset
 from everypoint.data.video.sources.beside import has_layers
@@ -97,6 +98,7 @@ STAGE = Stage(
     role=Role.PRESENTATION,
     ignored=lambda _: ("paint.methods",),
     unkeyed=("results",),
+    code=lambda step: readout_code(step.options),
     weights=lambda step: [step.arguments["segmentation"]] if step.arguments["paint"].mask_method == "sam2" else [],
     loads_bundled_weights=True,
     gpu_speed=2.0,  # as fast as its threads

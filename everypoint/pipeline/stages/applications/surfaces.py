@@ -4,6 +4,7 @@ from pathlib import Path
 
 from everypoint.base.artifacts.surfaces import save_surfaces
 from everypoint.config.cost import Cost
+from everypoint.config.method_code import readout_code
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
 from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, gpu_by_preset
@@ -31,6 +32,7 @@ STAGE = Stage(
     per="preset",
     role=Role.PRESENTATION,
     outputs=("surfaces.npz",),
+    code=lambda _: readout_code(),
     gpu_speed=60.0,
     gpu_choice=gpu_by_preset,
     cost=_cost,

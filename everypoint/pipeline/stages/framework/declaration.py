@@ -17,6 +17,7 @@ from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.base.host.threads import thread_limit
 from everypoint.config.base import Options, type_arguments
 from everypoint.config.cost import NOTES, Cost
+from everypoint.config.method_code import Code
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.source_files import source_files
 from everypoint.pipeline.jobs import costs
@@ -186,6 +187,7 @@ class Stage:
         excerpt: the values that it takes from further files, whose other content does not count.
         reads_source: whether a step may open the user's video although it has its frames, which lie in this folder.
         methods: the options that name the code which it runs, and which may be that of plug-ins.
+        code: the code of the motion models that it runs, whose edits change its key.
         weights: the options that name the weights which it loads.
         loads_bundled_weights: whether it runs our trackers, whose weights ``EVERYPOINT_TRAINED`` can replace.
         inner: the steps that it runs itself. The last one needs all others.
@@ -219,6 +221,7 @@ class Stage:
     excerpt: Callable[[Step], Any] | None = None
     reads_source: Callable[[Step, Path], bool] = lambda *_: True
     methods: Callable[[Step], Iterable[Options]] = field(default=_own_options)
+    code: Callable[[Step], Code | None] = lambda _: None
     weights: Callable[[Step], Iterable[Options]] = lambda _: ()
     loads_bundled_weights: bool = False
     inner: Callable[[Step], Sequence[Step]] | None = None

@@ -2,7 +2,8 @@
 
 A key covers the version of the stage, its options, the keys of its inputs, and the whole content of the user's files,
 weights and plug-ins. Paths do not count. Nor does an option at its default, so adding or deleting one changes no key.
-A changed default needs a new version of its stage.
+A changed default needs a new version of its stage. Only for motion models do code and defaults count: see
+:mod:`everypoint.config.method_code`.
 """
 
 import functools
@@ -19,6 +20,7 @@ from everypoint.base.artifacts.runs.store import Store
 from everypoint.config.base import Options
 from everypoint.config.effects import why_ignored
 from everypoint.config.extensions.used import plugins_in
+from everypoint.config.method_code import Digests
 from everypoint.config.trackers import Preset
 from everypoint.config.tracking.semantic import DEFAULT_WEIGHTS, SemanticOptions
 from everypoint.data.assets.fetch import is_at_hand, locate
@@ -83,6 +85,7 @@ class Keys:
             "pixels": step.video.pixel_content() if self._reads_clips and stage.folder == "frames" else None,
             "weights": methods.weights,
             "plugins": methods.plugins,
+            "code": methods.code,
             "inputs": self._inputs(step, inputs),
         }
         key = Key.of(parts, methods.options)
@@ -213,6 +216,7 @@ class _Methods(NamedTuple):
     weights: list[str]
     has_optional_weights: bool
     plugins: dict[str, str]
+    code: Digests  # of the motion models
 
 
 def _methods_of(step: Step) -> _Methods:
@@ -234,7 +238,8 @@ def _methods_of(step: Step) -> _Methods:
     plugins = {name: video.config.plugin_code.get(name) or digest() for name, digest in used.items()}
     settings = {path: value for path, value in settings.items() if path not in PATHS}
     version = sum(stage.version for stage in {one.stage for one in (step, *steps)})
-    return _Methods(version, inner, options, settings, digests, any(itertools.starmap(is_optional, weights)), plugins)
+    has_optional, code = any(itertools.starmap(is_optional, weights)), steps[-1].stage.code(steps[-1])
+    return _Methods(version, inner, options, settings, digests, has_optional, plugins, code.digests() if code else {})
 
 
 def weights_of(step: Step) -> list[tuple[str, Any]]:

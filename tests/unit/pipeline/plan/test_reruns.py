@@ -89,11 +89,12 @@ MODEL_KEYS = {
 }
 
 
-def test_no_model_has_a_new_key():
+def test_no_model_has_a_new_key_but_for_its_code():
     plan = make_plan({"methods": [name for name in preset_names() if load_preset(name).fits_model]}, "c")
     steps = [plan.step("a", "optimize", name) for name in plan.presets]
     keys = Keys(frames=Key("any"), reads_clips=False)
-    assert {step.name: keys.of(step).digest[:8] for step in steps} == MODEL_KEYS
+    without_code = {step.name: Key.of(keys.of(step).parts | {"code": None}, {}) for step in steps}
+    assert {name: key.digest[:8] for name, key in without_code.items()} == MODEL_KEYS
 
 
 def window_of(preset, changes=None):
