@@ -1,6 +1,7 @@
 # OmniMotion's table on TAP-Vid-DAVIS at 256x256. Each fit takes hours on a GPU. See docs/experiments.md.
 # docs/methods.md lists how our code differs from the authors'.
 #   everypoint init --experiment omnimotion
+#   everypoint init --experiment omnimotion --dataset tapvid-rgb-stacking
 dataset: tapvid-davis
 videos: null
 results: results-omnimotion
@@ -27,4 +28,16 @@ table:
         PIPs: [39.9, 56.0, 81.3, 1.78]
         Deformable Sprites: [20.6, 32.9, 69.7, 2.07]
         OmniMotion: [51.7, 67.5, 85.3, 0.74]
+      recipes: {OmniMotion: omnimotion/full, "RAFT, chained": omnimotion/raft-chained}
+    - source: Wang et al., ICCV 2023, table 1
+      dataset: tapvid-rgb-stacking
+      videos: 50
+      size: [256, 256]
+      query_mode: strided
+      rows:
+        RAFT, chained: [42.0, 56.4, 91.5, 0.18]
+        RAFT, direct: [72.1, 85.1, 92.1, 1.04]
+        TAP-Net: [61.3, 73.7, 91.5, 1.52]
+        PIPs: [37.3, 50.6, 89.7, 0.84]
+        OmniMotion: [77.5, 87.0, 93.5, 0.13]
       recipes: {OmniMotion: omnimotion/full, "RAFT, chained": omnimotion/raft-chained}

@@ -2,6 +2,7 @@
 
 import argparse
 import re
+import shutil
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +20,7 @@ CHAINS: dict[str, dict[str, Any]] = {  # the keys of each choice of --chain
         "variants": {"omnimotion-cotracker": {"preset": "omnimotion-raft", "source": "cotracker"}},
     },
 }
+SMALL_MODEL = "omnimotion-raft is a small OmniMotion that learns from long tracks, with other losses than the paper's."
 PAPERS = ("omnimotion", "cadex")  # presets whose ready experiment of the same name has the recipe of their paper
 THRESHOLDS = {  # the filter's options in each chain, as an example of a change
     "raft": "matches: {cycle_threshold: 2, appearance_threshold: 0.6}",
@@ -47,7 +49,8 @@ def register(subparsers: Any) -> None:
         nargs="?",
         const="raft",
         choices=list(CHAINS),
-        help="RAFT or CoTracker, then the filter by cycle consistency and DINOv2, then OmniMotion",
+        help="RAFT or CoTracker, then the filter by cycle consistency and DINOv2, then a small OmniMotion "
+        "with losses of its own; for the published one, which needs a GPU, pass --methods omnimotion",
     )
     method.add_argument("--methods", nargs="+", metavar="PRESET", help="other presets (default: quick)")
     method.add_argument(
@@ -87,8 +90,22 @@ def init(arguments: argparse.Namespace) -> None:
         else:
             atomic.write_text(path, text)
             print(f"wrote {path}")
+    if arguments.chain:
+        print(SMALL_MODEL, _way_to_the_published_model(), sep="\n")
     command = "snakemake" if config == CONFIG else f"snakemake --configfile {config.as_posix()}"
     print(f"Next, `{command} -n` shows the jobs, and `{command}` runs them.")
+
+
+def _way_to_the_published_model() -> str:
+    """A sentence that recommends ``omnimotion`` if this machine has a GPU or can submit jobs, or else mentions it."""
+    from everypoint.pipeline.jobs.devices import present
+
+    change = f"replace omnimotion-raft by omnimotion in {CONFIG}"
+    if present():
+        return f"This machine has a GPU, so fit OmniMotion as published: {change}."
+    if shutil.which("sbatch"):
+        return f"If this cluster has GPUs, fit OmniMotion as published: {change}."
+    return f"OmniMotion as published needs a GPU, here or through the profile slurm. To fit it, {change}."
 
 
 def _profile_files(folder: Path, snakefile: Path) -> dict[Path, str]:
@@ -172,6 +189,8 @@ def _config_text(arguments: argparse.Namespace) -> str:
     keys |= _tapvid_protocol(arguments.dataset or "", keys["methods"])
     text = "# `everypoint config reference` lists all keys. A video with NAME.annotations.npz beside it is scored.\n"
     for item in keys.items():
+        if chain and item[0] == "methods":
+            text += f"# {SMALL_MODEL}\n# With a GPU, replace it by omnimotion, which is the published method.\n"
         text += "# The recipes behind the papers' rows:\n" * (item[0] == "overrides") + _yaml(item)
     if chain:
         text += "\n# The filter's thresholds, and the length of a fit:\n"

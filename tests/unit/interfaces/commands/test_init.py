@@ -6,6 +6,7 @@ import pytest
 import yaml
 
 from everypoint.__main__ import main
+from everypoint.applications.report.experiment import papers_of
 from everypoint.config.load import load_config, parse_config
 from everypoint.config.variants import preset_of
 from everypoint.pipeline.plan.files import ready_experiments
@@ -28,6 +29,29 @@ def test_the_commented_example_is_valid_and_has_an_effect(chain, monkeypatch):
     config = parse_config(yaml.safe_load(head + "overrides:" + example.replace("#", "")))
     assert config.videos == "a: b #c"
     assert list(config.overrides) == list(config.methods) == [f"omnimotion-{chain}"]
+
+
+@pytest.mark.parametrize(
+    ("chain", "gpus", "advice"),
+    [("raft", "0", "This machine has a GPU"), ("cotracker", "", "as published needs a GPU")],
+)
+def test_a_chain_tells_what_it_fits_and_leads_to_the_published_method(chain, gpus, advice, monkeypatch, capsys):
+    monkeypatch.setenv("CUDA_VISIBLE_DEVICES", gpus)
+    monkeypatch.setenv("PATH", "")  # without sbatch
+    assert main(["init", "--chain", chain]) == 0
+    said, text = capsys.readouterr().out, CONFIG.read_text("utf-8")
+    assert advice in said
+    assert all("other losses than the paper's" in of for of in (said, text))
+    assert "replace omnimotion-raft by omnimotion" in said
+    config = parse_config(yaml.safe_load(text.replace("omnimotion-raft", "omnimotion")))
+    assert preset_of(config, config.methods[0]).long_tracks is None
+
+
+def test_omnimotions_experiment_has_the_papers_rows_for_each_data_set():
+    assert main(["init", "--experiment", "omnimotion", "--dataset", "tapvid-rgb-stacking"]) == 0
+    config, tapvid = load_config(CONFIG), load_config(ready_experiments()["tapvid"])
+    (ours,), (same,) = (papers_of(of.table.published, config.dataset) for of in (config, tapvid))
+    assert (ours, ours.rows["OmniMotion"][0]) == (same, 77.5)
 
 
 def test_videos_in_the_folder_itself_are_used():
