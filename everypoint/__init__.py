@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from everypoint.data.video.sources.listed_clip import ListedClip
     from everypoint.dataset.dataset import Dataset, open_dataset
     from everypoint.fitted import Model, fit, load_model
-    from everypoint.motion.training.plugins import TrainingBatch
+    from everypoint.motion.training.plugin_batch import TrainingBatch, TrainingRays
     from everypoint.motion.training.video import TrainingVideo
     from everypoint.pipeline.plan.lists.selection import list_clips
     from everypoint.stream import Positions, Stream
@@ -52,6 +52,7 @@ __all__ = [
     "Stream",
     "Tracks",
     "TrainingBatch",
+    "TrainingRays",
     "TrainingVideo",
     "fit",
     "list_clips",
@@ -72,7 +73,8 @@ _MODULES = {  # of the names that api.py does not load
     "Model": "fitted",
     "Objects": "applications.segmentation.objects",
     "Propagated": "applications.propagate.result",
-    "TrainingBatch": "motion.training.plugins",
+    "TrainingBatch": "motion.training.plugin_batch",
+    "TrainingRays": "motion.training.plugin_batch",
     "TrainingVideo": "motion.training.video",
     "Positions": "stream",
     "Stream": "stream",

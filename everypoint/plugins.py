@@ -84,12 +84,14 @@ class Training:
         features: it reads the maps of the option ``features``.
         depth: it reads the prior of the option ``depth``.
         arrays: for each of these names, it reads ``VIDEO.NAME.npy``.
+        rays: it is a loss that reads ``batch.rays``, and so runs in the steps that render OmniMotion's field.
         capture: it may be replayed in a CUDA graph, which runs none of its Python code.
     """
 
     features: bool = False
     depth: bool = False
     arrays: Sequence[str] = ()
+    rays: bool = False
     capture: bool = False
 
     def __new__(cls, *function: object, **_: object) -> Self:

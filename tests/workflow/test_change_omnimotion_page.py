@@ -22,7 +22,7 @@ from tests.workflow.conftest import add_mp4, sha256
 from tests.workflow.test_plugin_page import add_pan
 
 PAGE = "change-omnimotion.md"
-FUNCTIONS, DEPTH_LOSS, SCRIPT = page_blocks("python", PAGE)
+FUNCTIONS, DEPTH_LOSS, _, SCRIPT = page_blocks("python", PAGE)
 SMALL = small("omnimotion-fast", 6, optimize={"log_every": 2})
 OWN_LOSS = {"optimize": {"extra_losses": {"mine": 0.1}}}
 

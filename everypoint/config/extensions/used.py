@@ -51,7 +51,8 @@ def declared_inputs(options: OptimizeOptions) -> Training:
             check_options(name, options.plugin_options.get(name, {}))
             found.append(Training.of(function_named(name)))
     arrays = sorted({name for one in found for name in one.arrays})
-    return Training(features=any(one.features for one in found), depth=any(one.depth for one in found), arrays=arrays)
+    flags = {name: any(getattr(one, name) for one in found) for name in ("features", "depth", "rays")}
+    return Training(arrays=arrays, **flags)
 
 
 def plugins_of_step(model: Options, options: OptimizeOptions) -> dict[str, Training]:

@@ -8,7 +8,8 @@ This file follows the paper's section 3. ``networks`` has the layers, and ``loss
 long-range matches of section 3.4 come from ``everypoint.supervision.sources.mutual``.
 
 **To add a loss**, give it a term in :func:`_dense_terms`, an option in :class:`everypoint.config.models.CadexLosses`,
-and an entry in ``training.cadex_weights``.
+and an entry in ``training.cadex_weights``. The next run fits ``cadex`` again, and the store keeps the former model.
+``cadex-fast`` never calls this objective; its own is in ``everypoint.motion.on_tracks``.
 """
 
 import math

@@ -4,7 +4,8 @@ This file follows the paper's sections 4 and 5.2. ``networks`` has the layers, `
 ``sampler`` the hard mining of section 5.3. The matches of section 5.1 come from ``everypoint.correspondences.filter``.
 
 **To add a loss**, give it a term in :func:`objective` and a constant weight of the same name in
-:class:`everypoint.config.models.FieldLosses`. The presets that learn from long tracks have their own, in ``variants``.
+:class:`everypoint.config.models.FieldLosses`. The next run fits ``omnimotion`` again, and the store keeps the former
+model. The presets that learn from long tracks never call this objective; theirs is in ``everypoint.motion.on_tracks``.
 
 The local space of a frame is the box [-1, 1]^2 x [near, far], seen by an orthographic camera. A pixel is a ray along z,
 and smaller z is nearer. Shapes never depend on values, so that a back end can record the step.
@@ -198,6 +199,8 @@ class Ray(NamedTuple):
     depths: Tensor  # [R or 1, K]
     local: Tensor  # [R, K, 3] samples in the frame's space
     canonical: Tensor  # [R, K, 3] the same in the canonical space, in the bijection's precision
+    alpha: Tensor  # [R, K] their opacities
+    colours: Tensor  # [R, K, 3] their colours, 0..1
     weights: Tensor  # [R, K] of the samples, along the ray
     colour: Tensor  # [R, 3] rendered, 0..1
 
@@ -205,13 +208,15 @@ class Ray(NamedTuple):
 class Traced(NamedTuple):
     """R rays of frames i carried into frames j, with everything that the losses need."""
 
-    depths: Tensor  # [R, K] of the samples, or [1, K] if equal for all rays
-    local: Tensor  # [R, K, 3] samples in frame i
-    canonical: Tensor  # [R, K, 3] in the bijection's precision
+    depths: Tensor  # this and the next six are those of the :class:`Ray` in frame i
+    local: Tensor
+    canonical: Tensor
+    alpha: Tensor
+    colours: Tensor
+    weights: Tensor
+    colour: Tensor
     mapped: Tensor  # [R, K, 3] samples in frame j
-    weights: Tensor  # [R, K] along the ray
-    masked: Tensor  # [R, K] the same, but 0 for samples outside [near, far] in frame j
-    colour: Tensor  # [R, 3] rendered with ``weights``, 0..1
+    masked: Tensor  # [R, K] the weights, but 0 for samples outside [near, far] in frame j
     xy: Tensor  # [R, 2] predicted index point in frame j, by the masked weights
     z: Tensor  # [R] its depth
 
@@ -292,10 +297,14 @@ class OmniMotionModel(BoxModel):
         near_mask: bool | Tensor = False,
     ) -> Ray:
         """Rays through index points [R, 2] of frames [R]; ``u`` and ``near_mask`` as in :meth:`trace`."""
-        depths, local, canonical = self.samples_of(xy, frame, parts, u)
-        colour, alpha = self.field(canonical.to(xy.dtype))
-        weights = self.weights_of(mask_near(alpha, near_mask))
-        return Ray(depths, local, canonical, weights, composite(weights, colour))
+        return self.render(*self.samples_of(xy, frame, parts, u), near_mask=near_mask)
+
+    def render(self, depths: Tensor, local: Tensor, canonical: Tensor, *, near_mask: bool | Tensor = False) -> Ray:
+        """Query the field at the samples of :meth:`samples_of`, and composite their colours."""
+        colours, alpha = self.field(canonical.to(depths.dtype))
+        alpha = mask_near(alpha, near_mask)
+        weights = self.weights_of(alpha)
+        return Ray(depths, local, canonical, alpha, colours, weights, composite(weights, colours))
 
     def trace(
         self,
@@ -320,7 +329,7 @@ class OmniMotionModel(BoxModel):
         inside = (mapped[..., 2] >= self.near) & (mapped[..., 2] <= self.far)
         masked = torch.where(inside, ray.weights, 0)
         there = self.project(composite(masked, mapped), j)
-        return Traced(ray.depths, ray.local, ray.canonical, mapped, ray.weights, masked, ray.colour, there.xy, there.z)
+        return Traced(*ray, mapped, masked, there.xy, there.z)
 
     @override
     def depth(self, xy: Tensor, frame: Tensor) -> Tensor:

@@ -153,6 +153,7 @@ class FieldTrainer(RayTrainer):
         batch, weights, (_, near) = given.batch, plan.weights, plan.flags
         parts = self.model.frame_parameters()
         traced = self.model.trace(batch.xy_i, batch.i, batch.j, parts, given.places, near)
+        self.plugins.show_rays(batch, batch.xy_i, traced)
         colours = frame_colours(self.images, batch.xy_i, batch.i)
         terms = objective(self.model, batch, traced, colours, parts, weights)
         return self.weighted(terms, weights), (traced.xy - batch.xy_j).detach().norm(dim=-1)

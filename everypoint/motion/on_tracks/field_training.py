@@ -15,7 +15,7 @@ from torch import Tensor
 from everypoint.base.artifacts.long_tracks import LongTracks
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.config.tracking.long_tracks import TrackLosses
-from everypoint.motion.omnimotion.method import Ray, Traced, composite
+from everypoint.motion.omnimotion.method import Ray, Traced
 from everypoint.motion.omnimotion.training import frame_colours, freeze_codes
 from everypoint.motion.on_tracks import field_objective
 from everypoint.motion.on_tracks.mining import MiningTrackSampler
@@ -142,21 +142,21 @@ class FieldTrackTrainer(TrackTrainer):
 
     def _field_terms(self, batch: Batch, places: Tensor) -> dict[str, Tensor]:
         beside = (2 * places[:, :2] - 1) * (SCATTER * max(self.model.frame_size))  # tracks alone leave gaps
-        batch = batch._replace(xy_i=batch.xy_i + beside)
+        xy = batch.xy_i + beside
         with torch.no_grad():
-            depths, local, canonical = self.model.samples_of(batch.xy_i, batch.i, self.model.frame_parameters(), places)
-        colours, alpha = self.model.field(canonical.float())
-        weights = self.model.weights_of(alpha)
-        return self._rendering_terms(batch, Ray(depths, local, canonical, weights, composite(weights, colours)))
+            samples = self.model.samples_of(xy, batch.i, self.model.frame_parameters(), places)
+        return self._rendering_terms(batch, xy, self.model.render(*samples))
 
-    def _rendering_terms(self, batch: Batch, ray: Ray | Traced) -> dict[str, Tensor]:
-        colours = frame_colours(self._images, batch.xy_i, batch.i)
-        return field_objective.field_terms(self.model, ray, colours, self._surface_of(batch))
+    def _rendering_terms(self, batch: Batch, xy: Tensor, ray: Ray | Traced) -> dict[str, Tensor]:
+        """The terms of rays through index points ``xy`` of a batch's frames i."""
+        self.plugins.show_rays(batch, xy, ray)
+        colours = frame_colours(self._images, xy, batch.i)
+        return field_objective.field_terms(self.model, ray, colours, self._surface_of(batch._replace(xy_i=xy)))
 
     def _ray_terms(self, batch: Batch, places: Tensor, parts: Any) -> dict[str, Tensor]:
         traced = self.model.trace(batch.xy_i, batch.i, batch.j, parts, places)
         terms = field_objective.ray_terms(self.model, batch, traced, parts, self.weights.scale)
-        return terms | self._rendering_terms(batch, traced)
+        return terms | self._rendering_terms(batch, batch.xy_i, traced)
 
     @override
     def predicted(self, batch: Batch, parts: Any) -> Tensor:

@@ -1,5 +1,6 @@
 """Calls the plug-ins of a training: additional losses, and a rule that weights matches for the sampler."""
 
+import collections
 import contextlib
 import functools
 import logging
@@ -17,9 +18,10 @@ from everypoint.config.optimize import OptimizeOptions
 from everypoint.errors import TrainingError
 from everypoint.motion.inference.pixel_map import PixelMap
 from everypoint.motion.layers.replaced import seeded
-from everypoint.motion.model import Transported, VideoModel
+from everypoint.motion.model import VideoModel
 from everypoint.motion.training.batches import Batch, by_weight, mix, random_numbers
 from everypoint.motion.training.loss_parameters import LossParameters, leaves_of
+from everypoint.motion.training.plugin_batch import TrainingBatch, training_rays
 from everypoint.motion.training.video import TrainingVideo
 
 CANDIDATES_PER_MATCH = 4  # that a rule weights
@@ -27,55 +29,6 @@ LARGEST_WEIGHT = 2**30  # as an integer
 _STREAM = 2**60  # of the random numbers of plug-ins
 
 logger = logging.getLogger(__name__)
-
-
-class TrainingBatch:
-    """The N matches of a training step, as a loss or a sampling rule gets them. See docs/change-omnimotion.md.
-
-    Positions are raster pixels of the original frames. In a temporal window, frames count from its start.
-    Predictions are computed on first use, and have gradients in a loss.
-
-    Attributes:
-        xy_i: [N, 2], points in the frames ``i`` [N].
-        xy_j: [N, 2], their matches in the frames ``j`` [N].
-        visible: bool [N], whether both frames show the point. Other matches are guesses.
-        step: a scalar tensor, counted from 0 and below ``steps``.
-        model: has ``map``, ``canonical`` and ``from_canonical`` as :class:`Model` does, ``depth(xy, t)``, the number
-            of ``frames`` and their ``size`` (H, W). It clamps frame numbers.
-        video: the :class:`TrainingVideo`, which reads colours, features, depth and your own arrays.
-    """
-
-    def __init__(
-        self, matches: Batch, model: PixelMap, step: Tensor, steps: int, video: TrainingVideo | None = None
-    ) -> None:
-        self.i, self.j = matches.i, matches.j
-        self.xy_i, self.xy_j = model.to_pixels(matches.xy_i), model.to_pixels(matches.xy_j)
-        self.visible = ~matches.occluded
-        self.model, self.step, self.steps, self.video = model, step, steps, video
-
-    @functools.cached_property
-    def _mapped(self) -> Transported:
-        return self.model.map_with_depth(self.xy_i, self.i, self.j)
-
-    @property
-    def predicted(self) -> Tensor:
-        """The positions [N, 2] in the frames j to which the model maps the points."""
-        return self._mapped.xy
-
-    @property
-    def predicted_depth(self) -> Tensor:
-        """Their pseudo-depths [N] there."""
-        return self._mapped.z
-
-    @property
-    def depth(self) -> Tensor:
-        """The pseudo-depths [N] of the points in the frames i."""
-        return self.model.depth(self.xy_i, self.i)
-
-    @property
-    def canonical(self) -> Tensor:
-        """Their canonical points [N, 3]."""
-        return self.model.canonical(self.xy_i, self.i)
 
 
 class TrainingPlugins:
@@ -92,7 +45,8 @@ class TrainingPlugins:
         self.in_step = plugins_of_step(model.options, options)
         self._step = torch.zeros((), dtype=torch.int64, device=sampler.device)  # a CUDA graph reads it in place
         self._warn_once = functools.cache(logger.warning)
-        self._calls = 0
+        self._calls = collections.Counter[str]()
+        self._rendered: tuple[Batch, Tensor, Any] | None = None  # by ``show_rays``, until the step ends
 
     def _built(self, name: str) -> Any:
         """A loss or rule on the device. A class gets its options now, and anything else with each call."""
@@ -120,24 +74,42 @@ class TrainingPlugins:
         self._step.fill_(step)
         names = " and ".join(self.in_step or self._options.losses_and_rule)
         with seeded(mix(mix(self._sampler.seed, _STREAM), step)), failing_as(f"a step with the plug-in {names}"):
-            yield
+            try:
+                yield
+            finally:
+                self._rendered = None  # a leftover autograd graph would break the recording of CUDA graphs
 
-    def terms(self, matches: Batch, model: PixelMap) -> dict[str, Tensor]:
-        """The weighted mean of each loss, by its name in the log."""
-        batch, terms = TrainingBatch(matches, model, self._step, self._options.steps, self.video), {}
-        self._calls += 1
-        for name, loss in self.losses.items():
-            with failing_as(f"the loss {name}"):
-                value = loss(batch, **self._call_options[name])
-            if not isinstance(value, Tensor):
-                raise TrainingError(f"the loss {name} must return a tensor, not {type(value).__name__}")
-            if not value.requires_grad:
-                self._warn_once(f"the loss {name} has returned a tensor without a gradient, which trains nothing")
-            mean = value.float().sum() / max(value.numel(), 1)
-            if self._calls == 2:  # an untrained parameter has a gradient only after the first backward pass
-                self._warn_of_untrained(name, mean)
-            terms[EXTRA_LOSS + name] = self._options.extra_losses[name] * mean
-        return terms
+    def show_rays(self, matches: Batch, xy: Tensor, rays: Any) -> None:
+        """Keep OmniMotion's rays through the index points ``xy`` of some matches, for the losses of this step."""
+        if any(self.in_step[name].rays for name in self.losses):
+            self._rendered = matches, xy, rays
+
+    def terms(self, matches: Batch | None, model: PixelMap) -> dict[str, Tensor]:
+        """The weighted mean of each loss, by its name in the log.
+
+        A loss that reads rays pauses in a step that has shown none, and any other loss in a step without ``matches``.
+        """
+        shared = model, self._step, self._options.steps, self.video
+        of_points, of_rays = matches and TrainingBatch(matches, *shared), None
+        if self._rendered is not None:
+            rendered, xy, rays = self._rendered
+            of_rays = TrainingBatch(rendered, *shared, training_rays(model.to_pixels(xy), rays))
+        batches = {name: of_rays if self.in_step[name].rays else of_points for name in self.losses}
+        return {EXTRA_LOSS + name: self._term(name, batch) for name, batch in batches.items() if batch}
+
+    def _term(self, name: str, batch: TrainingBatch) -> Tensor:
+        """The weighted mean of one loss."""
+        with failing_as(f"the loss {name}"):
+            value = self.losses[name](batch, **self._call_options[name])
+        if not isinstance(value, Tensor):
+            raise TrainingError(f"the loss {name} must return a tensor, not {type(value).__name__}")
+        if not value.requires_grad:
+            self._warn_once(f"the loss {name} has returned a tensor without a gradient, which trains nothing")
+        mean = value.float().sum() / max(value.numel(), 1)
+        self._calls[name] += 1
+        if self._calls[name] == 2:  # an untrained parameter has a gradient only after the first backward pass
+            self._warn_of_untrained(name, mean)
+        return self._options.extra_losses[name] * mean
 
     def _warn_of_untrained(self, name: str, loss: Tensor) -> None:
         """Warn if a loss uses a tensor that has a gradient from the last step, but belongs to no optimiser."""

@@ -121,8 +121,9 @@ class Trainer:
         """Compute the losses of a batch and their gradients, and move the parameters."""
         with self.backend.step():
             terms, error = self.losses(given, plan)
-        if self.plugins.losses and self.learns_motion(plan):
-            terms |= self.plugins.terms(given if isinstance(given, Batch) else given[0], self.pixel_map())
+        if self.plugins.losses:
+            matches = given if isinstance(given, Batch) else given[0]
+            terms |= self.plugins.terms(matches if self.learns_motion(plan) else None, self.pixel_map())
         loss = torch.stack(list(terms.values())).sum()
         self.optimizer.zero_grad()
         loss.backward()
@@ -185,7 +186,7 @@ class Trainer:
         return self.inferred_points(batch, parts)
 
     def learns_motion(self, plan: StepSettings) -> bool:
-        """Whether a step trains the bijection. Plug-ins act only in such steps."""
+        """Whether a step trains the bijection. Plug-ins act only in such steps, unless they read the rays."""
         return True
 
     def pixel_map(self) -> PixelMap:

@@ -355,6 +355,9 @@ def _check_training(name: str, preset: ModelPreset) -> None:
         if getattr(declared_inputs(options), stage) and getattr(preset, stage) is None:
             what = f"the plug-in {' or '.join(options.losses_and_rule)} reads {stage}, but {name} has none"
             raise ConfigError(what, cure=f"set its option {stage}")
+    if declared_inputs(options).rays and not preset.model.has_rays:
+        what = f"the plug-in {' or '.join(options.losses_and_rule)} reads rays, but {name} renders none"
+        raise ConfigError(what, cure="use a model of kind field, such as that of omnimotion")
 
 
 def tracker_key(config: Config, name: str) -> str:

@@ -300,7 +300,7 @@ def test_saved_and_loaded_model_traces_bit_for_bit(tmp_path, frozen, code):
     with torch.no_grad():
         expected = made.trace(xy, i, j)
     for name, value in loaded.trace(xy, i, j)._asdict().items():
-        assert torch.equal(value, getattr(expected, name)) == (name != "colour"), name  # files have no colours
+        assert torch.equal(value, getattr(expected, name)) == ("colour" not in name), name  # files have no colours
     assert not any(parameter.requires_grad for parameter in loaded.parameters())
     assert (loaded.frames, loaded.frame_size, loaded.options) == (FRAMES, SIZE, made.options)
 
