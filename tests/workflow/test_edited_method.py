@@ -27,9 +27,11 @@ HARMLESS = [
 @pytest.mark.slow
 def test_only_an_edited_loss_fits_the_model_again_and_undoing_it_restores_the_former(workspace, tmp_path):
     copy = tmp_path / "copy"
-    shutil.copytree(ROOT / "everypoint", copy / "everypoint", ignore=shutil.ignore_patterns("*.nb[ic]"))
+    for folder in ("everypoint", "rules", "scripts", "profiles", "report", "envs"):
+        shutil.copytree(ROOT / folder, copy / folder, ignore=shutil.ignore_patterns("*.nb[ic]"))
     copy_compiled_loops(copy)
     work = workspace(methods=["omnimotion"], overrides={"omnimotion": SMALL})
+    work.snakefile = shutil.copy(ROOT / "Snakefile", copy)
     add_scene(work.videos, "clip", frames=3, truth=False)
     model = work.results / "clip/optimize/omnimotion/model.pt"
 

@@ -38,7 +38,7 @@ class CadexSampler(PairSampler):
     Raises :class:`InputError` for a table without any row to train on.
     """
 
-    max_gap = 12
+    window = 12  # largest gap
     omega_stretch = 1.5  # cos((g - 1) / window * pi / 3) is OmniMotion's omega for a window 1.5 times as large
     start_frames, grow_frames, grow_every = 20, 20, 100  # frames at the start; how many join, and after how many steps
     gap_sigma, gap_flat = 10.0, 4  # width of the normal density of gaps, which is flat up to a gap of 4
@@ -56,7 +56,7 @@ class CadexSampler(PairSampler):
 
     def _prepare_frames(self, matches: Matches, rows: np.ndarray) -> None:
         rich = matches.valid_count >= self.min_valid * matches.size[0] * matches.size[1]
-        near = np.abs(np.diff(matches.pairs, axis=1))[:, 0] <= self.max_gap
+        near = np.abs(np.diff(matches.pairs, axis=1))[:, 0] <= self.window
         if (rows * rich * near).any():
             rows = rows * rich
         super()._prepare_frames(matches, rows)
@@ -68,9 +68,9 @@ class CadexSampler(PairSampler):
         self._off_sorted = off[order].tolist()
         self._from_middle = self._tensor(reachable[order])
 
-    def window(self, step: int) -> int:
+    def allowed_gap(self, step: int) -> int:
         """The largest gap, the same at all steps."""
-        return self.max_gap
+        return self.window
 
     def first_frames(self, step: int) -> int:
         """Number of frames from which pairs start at a step: those closest to the middle of the video, at least one."""

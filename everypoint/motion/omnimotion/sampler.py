@@ -77,7 +77,7 @@ class RaySampler(PairSampler):
             first_frame, trainable = self.pairs[:, 0].contiguous(), self._tensor(self._trainable)
             self._errors = MatchErrors(self.offsets, first_frame, self.frames, trainable, quantile=self.hard_quantile)
 
-    def window(self, step: int) -> int:
+    def allowed_gap(self, step: int) -> int:
         """The largest gap at a step."""
         return schedules.grown(step, self.start_interval, 1, self.grow_every, self.scale)
 

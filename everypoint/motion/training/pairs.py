@@ -51,13 +51,13 @@ class PairSampler(Sampler):
             self._tensor, (valid, pair_of, nearest, order)
         )
 
-    def window(self, step: int) -> int:
+    def allowed_gap(self, step: int) -> int:
         """The largest gap that the method allows at a step."""
         raise NotImplementedError
 
     def largest_gap(self, step: int) -> int:
         """Half-width of the window at a step, within the video; at least the smallest available gap."""
-        return max(min(self.window(step), self.frames - 1), self._nearest_sorted[0])
+        return max(min(self.allowed_gap(step), self.frames - 1), self._nearest_sorted[0])
 
     def draw(self, step: int) -> Batch:
         """The batch of a step."""
