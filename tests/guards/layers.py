@@ -36,7 +36,7 @@ ORDERS = {
         "applications matches shards tracking",
         "cotracker_cost user",
         "trackers",
-        "effects extensions.used inference method_code",
+        "effects extensions.method_code extensions.used inference",
         "presets",
         "variants",
         "load",

@@ -1,1 +1,1 @@
-"""Plug-ins that options name: how they are found, and how an edit of their code is noticed."""
+"""How the plug-ins that options name are found, and how an edit of their code or of a motion model is noticed."""

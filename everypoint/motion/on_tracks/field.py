@@ -34,7 +34,9 @@ class GridField(VariantField):
     @override
     def grey_net(self) -> dict[str, Tensor]:
         """Beside a grid, the whole network is replaced by an untrained one."""
-        return (super() if self.opacity is None else self._untrained(torch.Generator().manual_seed(0))).grey_net()
+        if self.opacity is None:
+            return super().grey_net()
+        return self._untrained(torch.Generator().manual_seed(0)).grey_net()
 
     @override
     def _load_from_state_dict(self, state_dict: dict[str, Any], prefix: str, *args: Any, **options: Any) -> None:

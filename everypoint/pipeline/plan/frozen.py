@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import fingerprint_of
-from everypoint.config.method_code import Digests, assume_digests, code_of_presets
+from everypoint.config.extensions.method_code import Digests, assume_digests, code_of_presets
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import ConfigError, ResourceError, ends_with_a_sentence
 from everypoint.pipeline.plan.make import CACHE, make_plan

@@ -23,9 +23,9 @@ from everypoint.base.artifacts.runs.store import Store
 from everypoint.base.host.threads import thread_count
 from everypoint.base.numerics.modes import default_modes
 from everypoint.config.extensions.functions import passed_functions
+from everypoint.config.extensions.method_code import distrust_edited_code
 from everypoint.config.extensions.used import plugins_in
 from everypoint.config.load import parse_config
-from everypoint.config.method_code import distrust_edited_code
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.variants import Run, runs_of
 from everypoint.data.video.decoding.decode import STILL_FPS

@@ -8,7 +8,7 @@ from typing import cast
 from everypoint.base.artifacts.long_tracks import Labels
 from everypoint.base.artifacts.runs.fit_log import SNAPSHOTS
 from everypoint.base.artifacts.video import VideoMeta, load_meta
-from everypoint.config.method_code import fit_code
+from everypoint.config.extensions.method_code import fit_code
 from everypoint.config.trackers import ModelPreset
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError

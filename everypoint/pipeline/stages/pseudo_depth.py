@@ -6,7 +6,7 @@ import numpy as np
 
 from everypoint.base.artifacts import atomic
 from everypoint.config.cost import Cost
-from everypoint.config.method_code import readout_code
+from everypoint.config.extensions.method_code import readout_code
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
 from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, gpu_by_preset

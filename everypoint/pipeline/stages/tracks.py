@@ -12,7 +12,7 @@ from everypoint.base.artifacts.runs.key import UNFINISHED
 from everypoint.base.artifacts.stored_tracks import load_tracks, save_tracks, save_tracks_csv
 from everypoint.base.artifacts.video import load_meta
 from everypoint.config.cost import Cost
-from everypoint.config.method_code import readout_code
+from everypoint.config.extensions.method_code import readout_code
 from everypoint.config.trackers import PluginPreset, Preset
 from everypoint.data.video.sources.discover import Entry
 from everypoint.pipeline.clip.footage import Footage

@@ -11,9 +11,9 @@ import time
 import pytest
 
 import everypoint
-from everypoint.config import method_code
+from everypoint.config.extensions import method_code
 from everypoint.config.extensions.digest import _syntax
-from everypoint.config.method_code import distrust_edited_code, fit_code, readout_code
+from everypoint.config.extensions.method_code import distrust_edited_code, fit_code, readout_code
 from everypoint.config.models import FieldLosses, RayField
 from everypoint.config.presets import load_preset
 from tests.shared import ROOT
@@ -119,6 +119,8 @@ def test_the_text_of_a_tree_is_the_same_in_every_python():
 
 @pytest.mark.slow
 def test_the_digests_need_no_torch():
-    code = "import sys; from everypoint.config import method_code as m, presets as p; "
-    code += "assert m.fit_code(p.load_preset('omnimotion')).digests() and 'torch' not in sys.modules"
+    code = """import sys
+from everypoint.config.extensions.method_code import fit_code
+from everypoint.config.presets import load_preset
+assert fit_code(load_preset("omnimotion")).digests() and "torch" not in sys.modules"""
     subprocess.run([sys.executable, "-c", code], check=True)

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from everypoint.base.artifacts.folder import FolderWriter
 from everypoint.config.cost import NOTES, Cost
-from everypoint.config.method_code import readout_code
+from everypoint.config.extensions.method_code import readout_code
 from everypoint.config.sections import DenseOptions
 from everypoint.config.trackers import Preset
 from everypoint.data.video.sources.discover import Entry

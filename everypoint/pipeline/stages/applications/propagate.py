@@ -9,7 +9,7 @@ from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.runs import events, notes
 from everypoint.config.applications.segmentation import Segmentation
 from everypoint.config.cost import Cost
-from everypoint.config.method_code import readout_code
+from everypoint.config.extensions.method_code import readout_code
 from everypoint.config.sections import PaintOptions
 from everypoint.config.trackers import Preset
 from everypoint.data.video.sources.beside import has_layers

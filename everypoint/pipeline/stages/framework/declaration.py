@@ -17,7 +17,7 @@ from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.base.host.threads import thread_limit
 from everypoint.config.base import Options, type_arguments
 from everypoint.config.cost import NOTES, Cost
-from everypoint.config.method_code import Code
+from everypoint.config.extensions.method_code import Code
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.source_files import source_files
 from everypoint.pipeline.jobs import costs

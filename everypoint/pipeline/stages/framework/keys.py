@@ -3,7 +3,7 @@
 A key covers the version of the stage, its options, the keys of its inputs, and the whole content of the user's files,
 weights and plug-ins. Paths do not count. Nor does an option at its default, so adding or deleting one changes no key.
 A changed default needs a new version of its stage. Only for motion models do code and defaults count: see
-:mod:`everypoint.config.method_code`.
+:mod:`everypoint.config.extensions.method_code`.
 """
 
 import functools
@@ -19,8 +19,8 @@ from everypoint.base.artifacts.runs.key import Key
 from everypoint.base.artifacts.runs.store import Store
 from everypoint.config.base import Options
 from everypoint.config.effects import why_ignored
+from everypoint.config.extensions.method_code import Digests
 from everypoint.config.extensions.used import plugins_in
-from everypoint.config.method_code import Digests
 from everypoint.config.trackers import Preset
 from everypoint.config.tracking.semantic import DEFAULT_WEIGHTS, SemanticOptions
 from everypoint.data.assets.fetch import is_at_hand, locate

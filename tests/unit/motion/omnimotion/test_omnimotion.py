@@ -223,7 +223,8 @@ def outcome(made: OmniMotionModel, xy: torch.Tensor, u: torch.Tensor) -> torch.T
     """A number that all results of a traced ray enter."""
     _, i, j = points(len(xy), FRAMES)
     got = made.trace(xy, i, j, u=u)
-    return sum((weight * value.cos()).sum() for weight, value in zip((0.5, 1, 2, 3, 1, 0.1, 1), got[2:], strict=True))
+    weights = {"canonical": 0.5, "mapped": 1, "weights": 2, "masked": 3, "colour": 1, "xy": 0.1, "z": 1}
+    return sum((weight * getattr(got, name).cos()).sum() for name, weight in weights.items())
 
 
 @pytest.mark.slow

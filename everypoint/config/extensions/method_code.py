@@ -25,7 +25,7 @@ UNCOUNTED = ("backends", "layers.operations", "training.cuda_graph", "training.m
 READOUT = (f"{MOTION}inference.tracker", f"{MOTION}inference.readout", f"{MOTION}windows")
 # The converters of published checkpoints build these through their options, and not by an import.
 IMPORTED_MODELS = (f"{MOTION}omnimotion.variants.model", f"{MOTION}omnimotion.variants.depth_maps:MODEL")
-CHECKOUT = Path(__file__).absolute().parents[2]
+CHECKOUT = Path(__file__).absolute().parents[3]
 IMPORTED_AT = time.time()
 
 Digests = Mapping[str, str]  # by the path of each file in the checkout
