@@ -27,7 +27,7 @@ class ModelMethod(Method):
     ``track_training`` and ``match_training`` name modules whose ``trainer_for(data, setup)`` returns its trainer.
     """
 
-    track_training: ClassVar[str] = "everypoint.motion.on_tracks.training"
+    track_training: ClassVar[str] = "everypoint.motion.training.on_tracks"
     match_training: ClassVar[str] = ""  # empty: it learns from long tracks alone
     uses_prior: ClassVar[bool] = False  # whether the model starts from a depth prior
     has_rays: ClassVar[bool] = False  # whether a pixel costs a whole ray, through a field that learns last

@@ -5,8 +5,8 @@ omnimotion, -lite    Wang et al. 2023; first thesis    omnimotion   omnimotion.t
 omnimotion-depth     second thesis                     omnimotion   omnimotion.variants.depth_maps
 cadex, -nomatch      Song et al. 2024                  cadex        cadex.training
 omnimotion-fast      ours, after Wang et al.           on_tracks    on_tracks.field_training
-cadex-fast           ours, after Song et al.           on_tracks    on_tracks.training
-motion-model         ours                              on_tracks    on_tracks.training
+cadex-fast           ours, after Song et al.           on_tracks    training.on_tracks
+motion-model         ours                              on_tracks    training.on_tracks
 stored models only   ours                              planes
 
 Begin with ``model``, the interface of all, or with a paper's ``method``. ``fit`` trains a model, ``inference``

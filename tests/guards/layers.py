@@ -73,6 +73,8 @@ ORDERS = {
         "inference probes",
         "windows",
         "files fitted_map training",
+        "on_tracks.camera on_tracks.sampler on_tracks.surface",
+        "training.on_tracks",
         "cadex fit inference.tracker omnimotion",  # the tracker opens stored models
         "imported on_tracks planes",
     ),

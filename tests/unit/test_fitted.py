@@ -16,7 +16,7 @@ import everypoint
 from everypoint.config.presets import load_preset
 from everypoint.data.video.writing.encode import write_mp4
 from everypoint.errors import ConfigError, EverypointError, InputError, TrainingError
-from everypoint.motion.on_tracks.training import TrackTrainer
+from everypoint.motion.training.on_tracks import TrackTrainer
 from everypoint.pipeline.plan import in_process
 from everypoint.trackers.base import TrackInputs, open_tracker
 from tests.shared import shared

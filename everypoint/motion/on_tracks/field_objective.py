@@ -1,6 +1,6 @@
 """What ``omnimotion-fast`` and ``omnimotion-raft`` minimise along rays. The terms are weighted.
 
-In phases 1 and 3, points on the surface also have the terms of :mod:`everypoint.motion.on_tracks.training`.
+In phases 1 and 3, points on the surface also have the terms of :mod:`everypoint.motion.training.on_tracks`.
 """
 
 import torch

@@ -22,9 +22,9 @@ from everypoint.motion.on_tracks.mining import MiningTrackSampler
 from everypoint.motion.on_tracks.omnimotion import GUIDED, GuidedModel
 from everypoint.motion.on_tracks.sampler import TrackSampler
 from everypoint.motion.on_tracks.surface import Surface
-from everypoint.motion.on_tracks.training import TrackTrainer, started, surface_terms
 from everypoint.motion.training import schedules
 from everypoint.motion.training.batches import Batch, mix, random_numbers
+from everypoint.motion.training.on_tracks import TrackTrainer, started, surface_terms
 from everypoint.motion.training.setup import Setup
 from everypoint.motion.training.trainer import StepSettings, Trainer
 

@@ -1,1 +1,1 @@
-"""What the training of all models shares: the loop, the optimiser, schedules, and the draw of pairs."""
+"""What trainings share: the loop, the optimiser, schedules, the draw of pairs, and the trainer for long tracks."""

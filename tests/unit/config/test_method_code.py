@@ -56,7 +56,7 @@ def replace(file, old, new):
         ("omnimotion/variants/bijection.py", "= 0.1", "= 0.2", {"omnimotion-lite", "omnimotion-fast"}),
         ("cadex/losses.py", "OUTSIDE = 0.1", "OUTSIDE = 0.2", {"cadex"}),
         ("training/pairs.py", "u_swap < 0.5", "u_swap < 0.4", {*ON_MATCHES, "omnimotion-fast", "cadex"}),
-        ("on_tracks/training.py", "BEHIND = 0.2", "BEHIND = 0.3", ON_TRACKS),
+        ("training/on_tracks.py", "BEHIND = 0.2", "BEHIND = 0.3", ON_TRACKS),
         ("inference/readout.py", "def model_tracks(", "MINE = 1\n\n\ndef model_tracks(", {"tracks"}),
     ],
 )

@@ -18,7 +18,7 @@ from everypoint.config.presets import changed_preset, load_preset, preset_names
 from everypoint.errors import ConfigError
 from everypoint.motion.fit import _prior_scale, prepare
 from everypoint.motion.inference.tracker import open_tracker
-from everypoint.motion.on_tracks import training as on_tracks
+from everypoint.motion.training import on_tracks
 from everypoint.trackers.base import TrackInputs
 from tests.plugins import install
 from tests.stages import steps_of

@@ -13,7 +13,7 @@ from everypoint.base.track_arrays import TrackArrays
 from everypoint.config.presets import load_preset
 from everypoint.errors import ArtifactError
 from everypoint.motion.inference import tracker as model_tracker
-from everypoint.motion.on_tracks.training import TrackTrainer
+from everypoint.motion.training.on_tracks import TrackTrainer
 from everypoint.trackers.base import TrackInputs
 from everypoint.trackers.windows.ranges import Windows, windows_of
 from tests.unit.supervision.long_tracks import made
