@@ -15,9 +15,11 @@ from everypoint.pipeline.plan.cluster.requests import fit_requests
 from everypoint.pipeline.plan.cluster.retries import RetryPolicy
 from everypoint.pipeline.plan.display import announce
 from everypoint.pipeline.plan.display.closing import closing_summary
+from everypoint.pipeline.plan.display.failures import FailureCauses
 from everypoint.pipeline.plan.display.job_record import JobRecord
 from everypoint.pipeline.plan.make import CACHE
 from everypoint.pipeline.plan.patches.apptainer import use_image
+from everypoint.pipeline.plan.patches.clock_skew import allow_inputs_from_the_future
 from everypoint.pipeline.plan.patches.commands import start_commands
 from everypoint.pipeline.plan.patches.files import keep_documented_files, protect_outputs, tolerate_missing_inputs
 from everypoint.pipeline.plan.patches.handlers import around_the_jobs, before_the_jobs_of_a_node
@@ -57,6 +59,7 @@ def load_plan(workflow: Any) -> tuple[Plan, Needs, Rules]:
     leave_reruns_to_keys()
     patch_until_and_omit_from()
     tolerate_missing_inputs()
+    allow_inputs_from_the_future()
     fit_requests()
     closing_summary.listen()
     if not is_module:
@@ -151,6 +154,7 @@ def start_run(workflow: Any, needs: Needs) -> None:
     flags.check_execution(workflow)
     hold_lock(f"{CACHE}/run.lock")
     RetryPolicy(workflow.scheduler, only_ours=True)
+    FailureCauses(workflow.scheduler)
     _share_gpus(workflow.scheduler, needs.plan)
     if isinstance(needs, ShardRun):
         needs.start(workflow.dag)

@@ -37,6 +37,7 @@ class Progress:
     index: int
     command: str = ""
     number: str = ""  # SLURM's
+    cluster: str = ""  # empty for the default one
     state: str = ""
     reason: str = ""
     is_reported: bool = False
@@ -101,12 +102,14 @@ class Submission:
             if event["event"] == "sbatch":
                 job.command = event["command"]
             elif event["event"] == "submitted":
-                job.number, options = event["number"], " ".join(ROUTINE_OPTION.sub("", job.command).split())
+                job.number, job.cluster = event["number"], event["cluster"]
+                options = " ".join(ROUTINE_OPTION.sub("", job.command).split())
                 yield job.labelled(Finding("ok", "submission", f"job {job.number} with {options}"))
             elif event["event"] == "queue":
                 job.state, job.reason = event["state"], event["reason"]
                 if job.reason in ADMITTED and job.probe.request.minutes > GPU_JOB_MINUTES:  # it then starts sooner
-                    run_client("scontrol", "update", f"JobId={job.number}", f"TimeLimit={GPU_JOB_MINUTES}")
+                    limit = f"TimeLimit={GPU_JOB_MINUTES}"
+                    run_client("scontrol", "update", f"JobId={job.number}", limit, cluster=job.cluster)
 
     def _results(self, job: Progress, failure: str = "") -> Iterator[Finding]:
         """What a job has found, and why it has failed if it has."""

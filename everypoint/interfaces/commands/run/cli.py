@@ -133,12 +133,20 @@ def snakemake(
         command += ["--resources", f"gpu={gpu_jobs}"]
     # The working directory may hold files of others: neither a profile nor a module of theirs may run.
     command += ["--workflow-profile", str(files / "profiles" / "default"), "--cores", str(cores or "all"), *extra]
-    environment = {**os.environ, "PYTHONSAFEPATH": "1"}
+    environment = _environment_of_local_run()
     view = ShardView if sharded else View
     code = run(command, env=environment) if verbose else watch(command, environment, view)
     if code >= STOPPED:
         print("Stopped. Finished work is kept; repeat the command to resume.", file=sys.stderr)
     return code
+
+
+def _environment_of_local_run() -> dict[str, str]:
+    """Our variables without those of Snakemake and its plug-ins, with which a site sends workflows to its cluster."""
+    if os.environ.get("SNAKEMAKE_PROFILE"):
+        print("This command runs on this machine and ignores SNAKEMAKE_PROFILE; see docs/slurm.md.", file=sys.stderr)
+    variables = {name: value for name, value in os.environ.items() if not name.startswith("SNAKEMAKE_")}
+    return variables | {"PYTHONSAFEPATH": "1"}
 
 
 def run_folder(arguments: argparse.Namespace) -> int:

@@ -12,8 +12,12 @@ FILTERS = ("SQUEUE_", "SCANCEL_", "SINFO_", "SACCT_")  # variables with a user's
 PATIENCE_SECONDS, FIRST_OUTAGE_SECONDS, FIRST_ERROR_SECONDS = 30 * 60, 40, 10
 
 
-def run_client(*command: str) -> subprocess.CompletedProcess[str]:
-    """Run a command of SLURM without the user's default filters. One that is missing or hangs counts as failed."""
+def run_client(program: str, *options: str, cluster: str = "") -> subprocess.CompletedProcess[str]:
+    """Run a command of SLURM without the user's default filters. One that is missing or hangs counts as failed.
+
+    It goes to the default cluster, unless ``cluster`` names another.
+    """
+    command = [program, *([f"--clusters={cluster}"] if cluster else []), *options]
     environment = {name: value for name, value in os.environ.items() if not name.startswith(FILTERS)}
     if clusters := environment.get("SBATCH_CLUSTERS"):  # where the jobs have gone
         environment["SLURM_CLUSTERS"] = clusters
@@ -22,9 +26,9 @@ def run_client(*command: str) -> subprocess.CompletedProcess[str]:
             command, capture_output=True, text=True, errors="replace", timeout=ANSWER_SECONDS, env=environment
         )
     except subprocess.TimeoutExpired:
-        return subprocess.CompletedProcess(command, 1, "", f"{command[0]} timed out after {ANSWER_SECONDS} s")
+        return subprocess.CompletedProcess(command, 1, "", f"{program} timed out after {ANSWER_SECONDS} s")
     except OSError as error:
-        return subprocess.CompletedProcess(command, 1, "", f"{command[0]}: {error.strerror}")
+        return subprocess.CompletedProcess(command, 1, "", f"{program}: {error.strerror}")
 
 
 class Outage:

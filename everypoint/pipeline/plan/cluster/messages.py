@@ -21,6 +21,9 @@ CURES = {  # by a pattern in the message; the first match counts
     r"configuration source|slurm\.conf|^\S+: No such file|sbatch\W+(No such file|(command )?not found)": (
         "make SLURM's commands work in the shell that starts the driver, for example with `module load slurm`"
     ),
+    r"cluster specification|--cluster|invalid cluster": (
+        f"set clusters {IN_PROFILE}; `sacctmgr show clusters` lists them"
+    ),
     r"accounting storage is disabled|slurmdbd": "set slurm-status-command to squeue in the profile",
     OUTAGE.pattern: "repeat the command when `squeue` answers again",
     FULL_QUEUE.pattern: "lower jobs in the profile, or wait for your other jobs",

@@ -8,6 +8,7 @@ import re
 import shlex
 import time
 from collections.abc import AsyncIterator
+from subprocess import CompletedProcess
 from typing import Any, NamedTuple
 
 from everypoint.base.artifacts.runs import events
@@ -15,7 +16,6 @@ from everypoint.pipeline.plan.cluster.clients import Outage, run_client
 from everypoint.pipeline.plan.cluster.messages import FAILED_LAUNCH, NEVER_STARTS, cure_for, is_outage, one_line
 from everypoint.pipeline.plan.cluster.state import RunState
 
-OTHER_CLUSTER = ("cluster", "clusters", "slurm_cluster")  # resources that send a job there
 SQUEUE_OPTIONS = ("--all", "--array")  # hidden partitions too, and each task of an array in its own row
 FORMAT = "%i|%T|%r|%P"  # the number of a job, and the fields of a Row
 BLOCKED_SECONDS = 15  # for which a reason must last before its job is given up
@@ -35,10 +35,10 @@ class Monitor:
 
     def __init__(self, executor: Any, state: RunState) -> None:
         self._state, self._outage, self._run_name = state, Outage(), executor.run_uuid
-        self._check, self._chosen_command = executor.check_active_jobs, executor.get_status_command
+        self._check = executor.check_active_jobs
         self._active: dict[str, Any] = {}  # the jobs of the current poll, by number
         self._since: dict[str, tuple[Row | None, float]] = {}  # each job's last row, and when it first appeared
-        executor.check_active_jobs, executor.get_status_command = self.check_active_jobs, self._status_command
+        executor.check_active_jobs = self.check_active_jobs
 
     async def check_active_jobs(self, active_jobs: list[Any]) -> AsyncIterator[Any]:
         """Report the jobs that have ended to Snakemake, and yield the others."""
@@ -50,24 +50,26 @@ class Monitor:
         for active in remaining:
             yield active
 
-    def _status_command(self) -> str:
-        return "sacct" if any(map(_is_elsewhere, self._active.values())) else self._chosen_command()
-
     async def query(self, command: str, _: object) -> tuple[dict[str, str], float]:
         """The states of the active jobs by number, and the seconds that it took. A job without one stays active."""
         started = time.monotonic()
         program, *options = shlex.split(command.replace("%i|%T", FORMAT))
-        listed = run_client(program, *options, *(SQUEUE_OPTIONS if program == "squeue" else ()))
-        if listed.returncode:
-            self._note_failure(program, one_line(listed.stderr))
+        tables = self._squeue(*options) if program == "squeue" else [run_client(program, *options)]
+        if failed := next((table for table in tables if table.returncode), None):
+            self._note_failure(program, one_line(failed.stderr))
             return {}, 0.0
         self._outage.end()
-        rows = _rows_in(listed.stdout)
+        rows = _rows_in(tables)
         if program == "sacct" and any(row.state == "PENDING" for row in rows.values()):  # only squeue knows why
             pending = ["--states=PENDING", "--noheader", f"--format={FORMAT}", f"--name={self._run_name}"]
-            rows |= _rows_in(run_client("squeue", *pending, *SQUEUE_OPTIONS).stdout)
+            rows |= _rows_in(self._squeue(*pending))
         states = {number: self._state_of(number, rows.get(number), program) for number in self._active}
         return states, time.monotonic() - started
+
+    def _squeue(self, *options: str) -> list[CompletedProcess[str]]:
+        """Ask each cluster that has active jobs. The plug-in's sacct asks all clusters at once."""
+        clusters = self._state.by_cluster(self._active)
+        return [run_client("squeue", *options, *SQUEUE_OPTIONS, cluster=cluster) for cluster in clusters]
 
     def _note_failure(self, program: str, message: str) -> None:
         if self._outage.seconds_left(message) > 0:
@@ -82,47 +84,42 @@ class Monitor:
         A job that can never start is cancelled and reported here. It stays PENDING for the plug-in, which would
         otherwise report it again, and :meth:`check_active_jobs` drops it.
         """
-        job = self._active[number]
+        job, cluster = self._active[number], self._state.cluster_of(number)
         if number not in self._since or self._since[number][0] != row:
             self._since[number] = row, time.monotonic()
             events.tell("queue", logs=list(map(str, job.log)), **(row or Row(""))._asdict())
         seconds = time.monotonic() - self._since[number][1]
         if row is None:
-            if _is_elsewhere(job) or (program == "sacct" and seconds < ACCOUNTING_SECONDS):
+            if program == "sacct" and seconds < ACCOUNTING_SECONDS:
                 self._state.notify(f"{program} does not list all jobs yet.")
                 return "PENDING"
-            return _state_of_unlisted(number)
+            return _state_of_unlisted(number, cluster)
         if row.state != "PENDING":
             return row.state
-        if FAILED_LAUNCH.search(row.reason) and _cancel(number):
+        if FAILED_LAUNCH.search(row.reason) and _cancel(number, cluster):
             self._state.notify(f"SLURM could not start job {number} ({row.reason}).")
             return "FAILED"
         # With several partitions, the reason may apply to only one of them.
         is_blocked = NEVER_STARTS.search(row.reason) and "," not in row.partitions and seconds >= BLOCKED_SECONDS
-        if is_blocked and _cancel(number):
+        if is_blocked and _cancel(number, cluster):
             self._state.refuse(job, f"SLURM would never start job {number}: {row.reason}; {cure_for(row.reason)}.")
         elif row.reason != "None":  # which means that the scheduler has not looked at it yet
             self._state.notify(f"Jobs are waiting in SLURM's queue ({row.reason or 'see squeue'}).")
         return row.state
 
 
-def _rows_in(table: str) -> dict[str, Row]:
-    lines = (line.strip().split("|") for line in table.splitlines() if "|" in line)
+def _rows_in(tables: list[CompletedProcess[str]]) -> dict[str, Row]:
+    lines = (line.strip().split("|") for table in tables for line in table.stdout.splitlines() if "|" in line)
     return {number: Row(state.partition(" ")[0], *rest[:2]) for number, state, *rest in lines}
 
 
-def _is_elsewhere(job: Any) -> bool:
-    """Whether a job runs on another cluster, which squeue does not list."""
-    return any(map(job.resources.get, OTHER_CLUSTER))
+def _cancel(number: str, cluster: str) -> bool:
+    return run_client("scancel", number, cluster=cluster).returncode == 0
 
 
-def _cancel(number: str) -> bool:
-    return run_client("scancel", number).returncode == 0
-
-
-def _state_of_unlisted(number: str) -> str:
+def _state_of_unlisted(number: str, cluster: str) -> str:
     """Ask the controller, since a site's squeue may filter or lag. Snakemake judges an UNKNOWN job by its files."""
-    shown = run_client("scontrol", "show", "job", number)
+    shown = run_client("scontrol", "show", "job", number, cluster=cluster)
     if state := re.search(r"\bJobState=(\w+)", shown.stdout):
         return state[1]
     return "PENDING" if is_outage(shown.stderr) else "UNKNOWN"

@@ -2,6 +2,7 @@
 
 * Both remove ``SLURM_CONF`` from the environment, without which the clients of some sites find no cluster.
 * They let the user's defaults, such as ``SQUEUE_PARTITION``, hide jobs from the driver.
+* They look for a job on the default cluster, even if sbatch has sent it to another.
 * They refuse types of GPUs with a hyphen, and do not know that a share of a GPU needs a partition with GPUs.
 * They start Python without quotes, and below a shell that SLURM's signals would end.
 * They give a step a source cache in the home folder, which may be read-only on a node.
@@ -37,12 +38,14 @@ def patch_slurm_plugin() -> None:
         return
     set_up, min_job_age = plug_in.Executor.__post_init__, plug_in.get_min_job_age
     submit_command, python_of = plug_in.get_submit_command, plug_in.Executor.get_python_executable
+    job_number = plug_in.validate_or_get_slurm_job_id
 
     def set_up_with_session(executor: Any, *arguments: Any, **options: Any) -> None:
         set_up(executor, *arguments, **options)
         executor.session = session = Session(executor, min_job_age())
         plug_in.query_job_status = session.monitor.query
         plug_in.get_submit_command = functools.partial(session.submitter.command, submit_command)
+        plug_in.validate_or_get_slurm_job_id = functools.partial(session.submitter.job_number, job_number)
 
     plug_in.Executor.__post_init__ = set_up_with_session
     plug_in.Executor.sleep = lambda _: asyncio.sleep(1)  # its thread for polls starts before the session exists

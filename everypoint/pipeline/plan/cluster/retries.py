@@ -13,14 +13,14 @@ from pathlib import Path
 from typing import Any
 
 from everypoint.base.artifacts import atomic
-from everypoint.base.artifacts.runs.result import final_failure_path, record_path
+from everypoint.base.artifacts.runs.result import final_failure_path
 from everypoint.errors import ResourceError
 from everypoint.pipeline.jobs import slurm
 from everypoint.pipeline.jobs.device import is_fault_of_node
 from everypoint.pipeline.plan.cluster.messages import one_line, refusal_in, with_start_cure
 from everypoint.pipeline.plan.cluster.partitions import partitions_of_run
 from everypoint.pipeline.plan.cluster.resource_settings import MORE_MEMORY, memory_cure, time_cure
-from everypoint.pipeline.plan.display.job_logs import recorded_cause, text_of
+from everypoint.pipeline.plan.display.job_logs import record_cause, recorded_cause, text_of
 from everypoint.pipeline.plan.rule_names import rule_of
 
 SLURM_STATE = re.compile(r"SLURM-job '(?P<number>[^']+)' failed.*SLURM status is: '(?P<state>\w+)'")
@@ -71,12 +71,12 @@ class RetryPolicy:
         is_final = final_markers and not gpu_faults  # the job cannot know that there are other nodes
         if refusal or is_final:
             job.attempt = job.restart_times + 1  # Snakemake then sees no retries left
-            _record(ours, refusal)
+            record_cause(ours, refusal)
         elif job.attempt <= job.restart_times:
             for log in logs:
                 keep_log(log, job.attempt)
         elif message:
-            _record(ours, self._last_cause(ours, message, slurm_logs))
+            record_cause(ours, self._last_cause(ours, message, slurm_logs))
         self._handle_error(job, **options)
 
     def _last_cause(self, jobs_by_log: dict[Path, Any], message: str, slurm_logs: list[str]) -> str | None:
@@ -124,12 +124,3 @@ def _cause(message: str, slurm_logs: list[str], cures: dict[str, str], *, has_re
     errors = SLURM_ERROR.findall(output)[:3] or output.splitlines()[-1:]
     why = with_start_cure(one_line("\n".join(errors)), output)
     return f"{what}: {why}; see {slurm_logs[0]}."
-
-
-def _record(jobs_by_log: dict[Path, Any], sentence: str | None) -> None:
-    """Record the cause of a failure. In a group it belongs to the job that has failed, or else to the first."""
-    if sentence and jobs_by_log:
-        log = max(jobs_by_log, key=lambda log: record_path(log).exists())
-        record = {"rule": rule_of(jobs_by_log[log]), "sentence": sentence, "log": str(log)}
-        with contextlib.suppress(ResourceError):
-            atomic.write_json(record_path(log), record)

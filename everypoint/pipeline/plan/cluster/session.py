@@ -46,9 +46,9 @@ class Session:
             self._executor.wait = False
 
     def _note_submission(self, job_info: Any, **options: Any) -> None:
-        self.state.queued[job_info.external_jobid] = job_info.job
-        self._last_submission = time.monotonic()
-        events.tell("submitted", logs=list(map(str, job_info.job.log)), number=job_info.external_jobid)
+        number, job = job_info.external_jobid, job_info.job
+        self.state.queued[number], self._last_submission = job, time.monotonic()
+        events.tell("submitted", logs=list(map(str, job.log)), number=number, cluster=self.state.cluster_of(number))
         self._report_submission(job_info, **options)
 
     def close(self) -> None:
@@ -61,13 +61,12 @@ class Session:
             return
         self.state.ended.set()
         self._shutdown()
-        if self.state.queued:
-            self._cancel(*self.state.queued)
-        if self.submitter.may_have_lost_jobs:
-            self._cancel(f"--name={self._executor.run_uuid}")
+        for cluster, numbers in self.state.by_cluster(list(self.state.queued)).items():
+            self._cancel(cluster, *numbers)
+        for cluster in sorted(self.submitter.clusters_with_lost_jobs):
+            self._cancel(cluster, f"--name={self._executor.run_uuid}")
 
-    def _cancel(self, *jobs: str) -> None:
-        clusters = ["--clusters=all"] if self._executor._submitted_job_clusters else []
-        if (cancelled := run_client("scancel", *clusters, *jobs)).returncode:
-            cure = f"run `scancel --name={self._executor.run_uuid}`"
+    def _cancel(self, cluster: str, *jobs: str) -> None:
+        if (cancelled := run_client("scancel", *jobs, cluster=cluster)).returncode:
+            cure = f"run `scancel {f'--clusters={cluster} ' if cluster else ''}--name={self._executor.run_uuid}`"
             logger.error("Jobs may be left in the queue: %s; %s.", one_line(cancelled.stderr), cure)

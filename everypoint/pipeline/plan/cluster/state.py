@@ -4,6 +4,7 @@ import logging
 import math
 import threading
 import time
+from collections.abc import Iterable
 from types import SimpleNamespace
 from typing import Any
 
@@ -22,9 +23,21 @@ class RunState:
         self._noticed: dict[str, float] = {}  # when each notice was last logged
         self.poll_seconds: float = executor.workflow.executor_settings.init_seconds_before_status_checks
         self.queued: dict[str, Any] = {}  # the jobs that have not ended, by SLURM's number
+        self.clusters: dict[str, str] = {}  # by number: where each job has gone; empty for the default cluster
         self.refusals: dict[Any, str] = {}  # by job: why it cannot start, however often it is tried
         self.bad_gpu_nodes: set[str] = set()
         self.ended = threading.Event()
+
+    def by_cluster(self, numbers: Iterable[str]) -> dict[str, list[str]]:
+        """The numbers of jobs, grouped by their clusters. Each cluster knows only its own jobs."""
+        groups: dict[str, list[str]] = {}
+        for number in numbers:
+            groups.setdefault(self.cluster_of(number), []).append(number)
+        return groups
+
+    def cluster_of(self, number: str) -> str:
+        """The cluster of a job, or of a task such as ``12_3``; empty for the default one."""
+        return self.clusters.get(number.partition("_")[0], "")
 
     def notify(self, sentence: str) -> None:
         """Tell why the driver waits, unless the same sentence was logged a short while ago."""

@@ -23,6 +23,7 @@ from everypoint.pipeline.plan.cluster.state import RunState
 SBATCH_SECONDS = 300  # sbatch itself tries a busy controller for two minutes
 MAX_FIRST_REFUSALS = 20  # if SLURM accepts none of so many jobs, the others need not be tried
 EXCLUDE_OPTION = re.compile(r"(?<!\S)(?:--exclude[=\s]|-x)\s*(\S+)")
+CLUSTER_OPTION = re.compile(r"""(?<!\S)(?:--clusters?[=\s]|-M)\s*['"]?([\w.,-]+)""")
 
 logger = logging.getLogger(__name__)
 
@@ -45,7 +46,8 @@ class Submitter:
         self._lock = threading.Lock()  # one submission at a time, so that a new job is never taken for a stray one
         self._attempts: dict[Any, Attempt] = {}  # by the job that is being submitted
         self._must_cancel_strays = False
-        self.may_have_lost_jobs = False  # an sbatch that timed out or was killed may still have submitted its job
+        self._requested_cluster = ""  # by the current call of sbatch; it may be a list
+        self.clusters_with_lost_jobs: set[str] = set()  # an sbatch that timed out or was killed may have submitted one
         executor.run_job, executor._report_job_error_threadsafe = self.submit, self._catch_error
         executor._fallback_account_arg = ""  # its guess would replace the default account and SBATCH_ACCOUNT
 
@@ -79,8 +81,19 @@ class Submitter:
         if job in self._attempts and (excluded := self._attempts[job].excluded):
             others = [nodes.strip("'\"") for nodes in EXCLUDE_OPTION.findall(call)]  # only the last option counts
             call += f" --exclude={shlex.quote(','.join([*others, *sorted(excluded)]))}"
+        self._requested_cluster = ["", *CLUSTER_OPTION.findall(call)][-1]
         events.tell("sbatch", logs=list(map(str, job.log)), command=call + gpu_arguments(job))
         return f"timeout --foreground {SBATCH_SECONDS} {call}"
+
+    def job_number(self, parse: Callable[[str, str], str], first_field: str, reply: str) -> str:
+        """The number that the plug-in's function ``parse`` finds in the reply of sbatch. Notes the job's cluster.
+
+        The reply is ``NUMBER;CLUSTER`` if an option, a variable or a site's wrapper has chosen a cluster.
+        """
+        number = parse(first_field, reply)
+        named = re.search(rf"\b{number};\s*([\w.-]+)", reply)
+        self._state.clusters[number] = named[1] if named else self._requested_cluster
+        return number
 
     def _try(self, job: Any, excluded: set[str]) -> str | None:
         """Submit once; returns the message of a failure."""
@@ -96,7 +109,8 @@ class Submitter:
             return None
         message = refusal_in(attempt.report)
         if is_outage(message) or message == NO_REASON:  # a killed sbatch prints nothing
-            self.may_have_lost_jobs = self._must_cancel_strays = True
+            self.clusters_with_lost_jobs.add(self._requested_cluster)
+            self._must_cancel_strays = True
         return message
 
     def _cancel_strays(self) -> str | None:
@@ -104,13 +118,15 @@ class Submitter:
         if not self._must_cancel_strays:
             return None
         name = f"--name={self._executor.run_uuid}"
-        done = run_client("squeue", "--all", "--array", "--noheader", "--format=%i", name)
-        if strays := [
-            number for number in done.stdout.split() if number.isdigit() and number not in self._state.queued
-        ]:
-            done = run_client("scancel", *strays)
-        self._must_cancel_strays = bool(done.returncode) and is_outage(done.stderr)
-        return one_line(done.stderr) if self._must_cancel_strays else None
+        for cluster in sorted(self.clusters_with_lost_jobs):
+            done = run_client("squeue", "--all", "--array", "--noheader", "--format=%i", name, cluster=cluster)
+            numbers = filter(str.isdigit, done.stdout.split())
+            if strays := [number for number in numbers if number not in self._state.queued]:
+                done = run_client("scancel", *strays, cluster=cluster)
+            if done.returncode and is_outage(done.stderr):
+                return one_line(done.stderr)
+        self._must_cancel_strays = False
+        return None
 
     def _catch_error(self, job_info: Any, report: str) -> None:
         if job_info.job in self._attempts:

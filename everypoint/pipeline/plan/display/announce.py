@@ -1,4 +1,4 @@
-"""What the workflow tells ``everypoint run``: the jobs of this run, and when each of them starts and ends.
+"""What the workflow tells ``everypoint run``: the jobs of this run, and when each of them starts and finishes.
 
 Snakemake logs structured records for its logger plug-ins. A plug-in must be a top-level module of its own, so this is
 a plain handler for the same records. Nothing here has an effect unless ``everypoint run`` has started the process.
@@ -16,7 +16,6 @@ from everypoint.base.artifacts.runs import events
 from everypoint.config.cost import START
 from everypoint.pipeline.plan import changes
 from everypoint.pipeline.plan.advice import Coming
-from everypoint.pipeline.plan.display.job_logs import recorded_cause
 from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.plan.resources.estimate import estimate
 from everypoint.pipeline.plan.resources.placement import is_for_a_cluster
@@ -117,9 +116,6 @@ class Jobs(logging.Handler):
                 self._tell("started", record.jobid)
             case "job_finished":
                 self._tell("finished", record.job_id)
-            case "job_error":
-                log = self._logs.get(record.jobid)
-                self._tell("failed", record.jobid, sentence=recorded_cause(log) if log else "")
 
     def _forecast(self) -> str:
         """What the run that a dry run stands for will take and download."""
@@ -129,9 +125,9 @@ class Jobs(logging.Handler):
             ["", *changes_of(workflow, self._rules), *lines, *downloads(plan, stages_to_run(workflow)), ""]
         )
 
-    def _tell(self, event: str, number: int, **values: Any) -> None:
+    def _tell(self, event: str, number: int) -> None:
         if log := self._logs.get(number):
-            events.tell(event, job=log, **values)
+            events.tell(event, job=log)
 
     def _list(self, number: int) -> None:
         """Tell all jobs that are not finished."""

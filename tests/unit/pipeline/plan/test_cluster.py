@@ -106,6 +106,7 @@ def site(tmp_path, monkeypatch):
         ({"slurm_account": "visoin"}, "visoin appears to be invalid", "set slurm_account"),
         ({"slurm_extra": "--qos=long"}, "slurm_extra must not set the quality of service", "set qos"),
         ({"slurm_extra": "--gres=gpu:1"}, "slurm_extra must not set the generic resources", "set gres"),
+        ({"slurm_extra": "--clusters=other"}, "slurm_extra must not set the cluster", "set clusters"),
         ({}, "refused: Invalid feature specification;", "set constraint"),
     ],
 )
@@ -271,8 +272,48 @@ def test_an_unlisted_job_has_ended_only_if_the_controller_has_forgotten_it(site,
     assert site.scheduler.finish_callback.called == (not active)
 
 
-def test_sacct_follows_jobs_on_other_clusters_and_may_learn_of_a_job_late(site):
-    job = site.submit(clusters="other")
+def on_other_cluster(command: str) -> str:
+    """A command's answer, which the default cluster does not give."""
+    return f'case "$*" in *--clusters=other*) echo "CLUSTER: other"; {command};; esac'
+
+
+@pytest.mark.slow_repeats
+@pytest.mark.parametrize(
+    ("resources", "reply"),
+    [
+        ({"slurm_extra": "-M other"}, "2;other"),
+        ({"slurm_extra": "--cluster=third,other"}, "2;other"),
+        ({}, "2;other"),  # a site's wrapper has chosen it
+        ({"clusters": "other"}, "2"),  # a site's wrapper prints only the number
+        ({"slurm_extra": "-Mother"}, "2"),
+    ],
+)
+def test_each_job_is_followed_and_cancelled_on_its_own_cluster(site, resources, reply):
+    site.submit()
+    site.script(
+        sbatch=f"echo '{reply}'", squeue=on_other_cluster("echo '2|RUNNING|None|cpu'; exit") + "; echo '1|RUNNING'"
+    )
+    site.submit(**resources)
+    assert site.poll() == ["1", "2"]
+    site.script(squeue="echo '1|RUNNING'", scontrol=on_other_cluster("echo JobState=RUNNING"))
+    assert site.poll() == ["1", "2"]
+    site.executor.shutdown()
+    assert site.calls("scancel") == ["1", "--clusters=other 2"]
+
+
+def test_blocked_and_stray_jobs_are_cancelled_on_their_own_cluster(site):
+    sbatch = f"[ -s scancel.calls ] || {{ {failing('Socket timed out')}; }}; echo '2;other'"
+    site.script(sbatch=sbatch, squeue=on_other_cluster("echo 1"))
+    job = site.submit(slurm_extra="-M other")
+    site.script(squeue=on_other_cluster("echo '2|PENDING|PartitionTimeLimit|cpu'"))
+    assert [site.poll(), site.poll()] == [["2"], []]
+    assert "PartitionTimeLimit" in site.state.refusals[job]
+    assert site.calls("scancel") == ["--clusters=other 1", "--clusters=other 2"]
+
+
+def test_sacct_may_learn_of_a_job_late(site):
+    site.start("sacct")
+    job = site.submit()
     site.submit()
     assert site.poll() == ["1", "2"]
     site.script(sacct="echo '1|CANCELLED by 1234'")

@@ -151,6 +151,17 @@ def test_snakemake_is_watched_unless_everything_is_to_be_seen(tmp_path, monkeypa
     assert "repeat the command to resume" in capsys.readouterr().err
 
 
+def test_a_run_stays_on_this_machine_whatever_a_site_sets_for_snakemake(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    for name in ("SNAKEMAKE_PROFILE", "SNAKEMAKE_SLURM_PARTITIONS", "OURS"):
+        monkeypatch.setenv(name, "site")
+    passed = {}
+    monkeypatch.setattr(watch, "watch", lambda _, environment, __: passed.update(environment) or 0)
+    assert main(["run", "videos"]) == 0
+    assert [name for name, value in passed.items() if value == "site"] == ["OURS"]
+    assert "ignores SNAKEMAKE_PROFILE" in capsys.readouterr().err
+
+
 def test_a_second_run_leaves_the_configuration_of_the_first(started, capsys):
     chosen("--methods", "chain")
     lock = take(Path("results") / LOCK)
