@@ -17,7 +17,7 @@ from everypoint.errors import InputError
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step
 
-VERSION = 7
+VERSION = 8
 PIXELS_VERSION = 6  # replaces VERSION for objects and expensive stages: raising it fits all models again
 
 logger = logging.getLogger(__name__)

@@ -13,7 +13,7 @@ from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 from everypoint.pipeline.stages import frames
 
-VERSION = 4
+VERSION = 5
 
 logger = logging.getLogger(__name__)
 

@@ -1,4 +1,4 @@
-"""Find hard shot cuts, without mistaking fast motion, occlusions or flashes for cuts.
+"""Find shot cuts, without mistaking fast motion, occlusions or flashes for cuts.
 
 Two thumbnails of frames are compared in two ways:
 
@@ -9,10 +9,11 @@ Two thumbnails of frames are compared in two ways:
 Both values are compared with their median in the neighbouring frames, so that a shaky or blurred shot does not look
 like a series of cuts. A cut must also persist one frame further on both sides, unlike a flash or a damaged frame.
 Frames that repeat the one before do not count: webcams in dim light and drawn animation store each picture several
-times, and between those nothing would be usual. Dissolves and fades are not reported.
+times, and between those nothing would be usual.
 
 A longer flash, darkness or a covered lens does look like cuts. They do not count if the view from before returns, and
-the frames between are an *interruption*.
+the frames between are an *interruption*. If another view follows a fade to one colour, it starts a shot. So does the
+middle of a dissolve, which ``dissolves`` finds.
 
 Black bars are alike in all shots, so two frames are compared inside the bars that either of them has.
 """
@@ -24,40 +25,38 @@ from collections.abc import Callable, Sequence
 import cv2
 import numpy as np
 
-from everypoint.base.numerics import bilinear
 from everypoint.data.video.decoding.bars import picture_of
+from everypoint.data.video.decoding.dissolves import Dissolve, DissolveFinder
+from everypoint.data.video.decoding.structure import blurred, change_despite_flow, flow_estimator
 
 THUMBNAIL = 96  # longer side in pixels
 NEIGHBOURS = 3  # frames on either side that define the usual change
 FULL_COLOUR = 0.15  # a colour change this far above the usual one gets full weight
 SUSPECT = 0.2  # pairs with less structural change are never cuts
 REPEATED = 0.5  # mean difference in grey levels below which a frame repeats the one before
-NOISE = 9.0  # variance in squared grey levels below which an area counts as flat
 ABRUPT = 0.4  # structural change after which the return of the view is awaited
 SAME_VIEW = 0.5, 0.6  # score and structural change below which it has returned; two views may have the same colours
 MAX_BRIEF_FRAMES = 6  # that may show something else meanwhile; more are a shot. Blank frames do not count
 BLANK = 4.0, 0.35  # contrast below which a frame is blank: in grey levels, and as a share of the recent contrast
+UNIFORM = 2.0  # standard deviation in grey levels below which a frame has one colour
 CLEAR, FADING = 0.7, 0.98  # share of the recent contrast that a view must have, and how that decays per frame
 
 
 class CutDetector:
-    """Find cuts in frames that arrive one at a time. It stores two thumbnails, and a few numbers per frame.
+    """Find cuts in frames that arrive one at a time. It stores the latest thumbnails, and a few numbers per frame.
 
     Most pairs of frames are no cut by a quick flow in one direction. Only the others are compared with care.
     """
 
     def __init__(self) -> None:
-        self._careful, self._quick = (cv2.DISOpticalFlow_create(cv2.DISOPTICAL_FLOW_PRESET_MEDIUM) for _ in range(2))
-        for flow in (self._careful, self._quick):
-            flow.setUseSpatialPropagation(False)  # otherwise the result depends on OpenCV's number of threads
-        self._quick.setVariationalRefinementIterations(0)
-        self._quick.setPatchStride(4)
+        self._careful, self._quick = flow_estimator(quick=False), flow_estimator(quick=True)
         self._count = 0
         self._at: list[int] = []  # the frames that do not repeat the one before; all lists below are about these
         self._thumbnails: list[_Frame] = []  # of the last two frames
         self._step: list[tuple[float, float]] = []  # (structure, colour) between frames t - 1 and t
         self._skip: list[tuple[float, float]] = []  # the same between frames t - 2 and t
         self._returns = _ReturnFinder(self._compare)
+        self._dissolves = DissolveFinder()
 
     def add(self, frame: np.ndarray) -> None:
         """Add the next frame, uint8 [H, W, 3] RGB. All frames must have the same size."""
@@ -68,6 +67,7 @@ class CutDetector:
             self._returns.add(now, [*self._step[-NEIGHBOURS:], (0.0, 0.0)])
             return
         self._at.append(self._count - 1)
+        self._dissolves.add(self._count - 1, now.picture.colour)
         step = self._compare(before[-1], now) if before else (0.0, 0.0)
         suspect = bool(self._step) and max(step[0], self._step[-1][0]) >= SUSPECT
         self._skip.append(self._compare(before[0], now) if suspect and len(before) == 2 else step)
@@ -76,7 +76,7 @@ class CutDetector:
         self._returns.add(now, self._step[-NEIGHBOURS - 1 :])
 
     def scores(self) -> np.ndarray:
-        """How likely each frame so far starts a new shot, float64 [T], 0..1."""
+        """How likely each frame so far follows a hard cut, float64 [T], 0..1."""
         count = len(self._step)
         step = np.array(self._step, dtype=np.float64).reshape(count, 2)
         skip = np.array(self._skip, dtype=np.float64).reshape(count, 2)
@@ -97,6 +97,10 @@ class CutDetector:
         is_cut = self.scores() > threshold
         for absence in self._returns.absences:
             is_cut[absence.start : absence.stop + 1] = False
+        fades = [fade for fade in self._returns.fades if fade.score > threshold]
+        for _, first, cut, last in (*fades, *self._dissolves.dissolves(threshold)):
+            is_interruption = any(of.start < last and first < of.stop for of in self._returns.absences)
+            is_cut[cut] |= not (is_interruption or is_cut[first + 1 : last + 1].any())
         return np.flatnonzero(is_cut).tolist()
 
     def interruptions(self, threshold: float) -> list[list[int]]:
@@ -110,9 +114,11 @@ class CutDetector:
 
     def _compare(self, first: _Frame, second: _Frame) -> tuple[float, float]:
         a, b = first.beside(second)
-        structure = _structure(self._quick, a.grey, b.grey)
+        structure = change_despite_flow(self._quick, a.grey, b.grey)
         if structure >= SUSPECT:
-            structure = min(_structure(self._careful, a.grey, b.grey), _structure(self._careful, b.grey, a.grey))
+            structure = min(
+                change_despite_flow(self._careful, a.grey, b.grey), change_despite_flow(self._careful, b.grey, a.grey)
+            )
         colour = 1.0 - float(np.minimum(a.histogram, b.histogram).sum())
         return structure, max(colour, 0.0)
 
@@ -122,10 +128,13 @@ class _ReturnFinder:
 
     Attributes:
         absences: the frames between each view and its return, and whether one of them has turned blank abruptly.
+        fades: the stretches with a frame of one colour, after which the view has not returned.
     """
 
     def __init__(self, compare: Callable[[_Frame, _Frame], tuple[float, float]]) -> None:
         self.absences: dict[range, bool] = {}
+        self.fades: list[Dissolve] = []
+        self._uniform_at = -1  # the last frame of one colour
         self._compare, self._t, self._contrast = compare, -1, 0.0
         self._view: _Frame | None = None
         self._since: int | None = None  # the frame from which the view is absent
@@ -140,6 +149,7 @@ class _ReturnFinder:
             self._since, self._tries, self._usual = self._t, 0, np.median(steps[:-1] or [(0, 0)], axis=0)
         if is_blank:
             self._has_blanked |= is_abrupt
+            self._uniform_at = self._t if frame.picture.grey.std() < UNIFORM else self._uniform_at
             return
         if self._since is not None and self._view:
             self._tries += 1
@@ -147,6 +157,9 @@ class _ReturnFinder:
                 self.absences[range(self._since, self._t)] = self._has_blanked
             elif self._tries <= MAX_BRIEF_FRAMES:
                 return
+            elif self._uniform_at >= self._since:
+                score = _score(self._compare(self._view, frame), self._usual)
+                self.fades.append(Dissolve(score, self._since - 1, self._uniform_at + 1, self._t))
             self._since, self._contrast, self._has_blanked = None, 0.0, False
         self._contrast = max(frame.contrast, FADING * self._contrast)
         if frame.contrast >= CLEAR * self._contrast:
@@ -180,7 +193,12 @@ class _Frame:
         self._box = picture_of(self._small[None], self._small.shape[:2])
         self._thumbnails = {(): _Thumbnail(self._small, _thumbnail_size(frame))}
         grey = self._thumbnails[()].grey.astype(np.float32)
-        self.contrast = float(np.abs(grey - _blur(grey)).mean())  # in grey levels
+        self.contrast = float(np.abs(grey - blurred(grey)).mean())  # in grey levels
+
+    @property
+    def picture(self) -> _Thumbnail:
+        """The thumbnail of what lies inside its own bars."""
+        return self.beside(self)[0]
 
     def beside(self, other: _Frame) -> tuple[_Thumbnail, _Thumbnail]:
         """Thumbnails of the same part of both frames."""
@@ -216,40 +234,12 @@ def _repeats(a: _Thumbnail, b: _Thumbnail) -> bool:
 
 
 class _Thumbnail:
-    """A small grey image uint8 [h, w] of a frame, and a smoothed Lab histogram that sums to 1."""
+    """A frame as a small image in colour and in grey, and a smoothed Lab histogram that sums to 1."""
 
     def __init__(self, frame: np.ndarray, size: tuple[int, int]) -> None:
         small = cv2.resize(np.ascontiguousarray(_halved(frame, size)), size, interpolation=cv2.INTER_AREA)
-        self.grey = cv2.cvtColor(small, cv2.COLOR_RGB2GRAY)
+        self.colour, self.grey = small, cv2.cvtColor(small, cv2.COLOR_RGB2GRAY)
         lab = cv2.cvtColor(small, cv2.COLOR_RGB2Lab)
         bins = cv2.calcHist([lab], [0, 1, 2], None, [8, 16, 16], [0, 256, 64, 192, 64, 192])
         smooth = np.stack([cv2.GaussianBlur(plane, (3, 3), 0.8) for plane in bins])
         self.histogram = smooth / max(float(smooth.sum()), 1e-9)
-
-
-def _structure(estimator: cv2.DISOpticalFlow, a: np.ndarray, b: np.ndarray) -> float:
-    """1 - mean local correlation of ``a`` with ``b`` warped onto it, weighted by contrast."""
-    flow = estimator.calc(a, b, None)  # [h, w, 2]
-    height, width = a.shape
-    x = np.arange(width, dtype=np.float32)[None] + flow[..., 0]
-    y = np.arange(height, dtype=np.float32)[:, None] + flow[..., 1]
-    warped = bilinear.read(b, x, y)
-    inside = (x >= 0) & (x <= width - 1) & (y >= 0) & (y <= height - 1)
-    correlation, contrast = _local_correlation(a.astype(np.float32), warped.astype(np.float32))
-    weight = inside * (contrast + 1e-3)
-    total = float(weight.sum())
-    return 1.0 if total <= 0 else 1.0 - float((correlation.clip(0, 1) * weight).sum()) / total
-
-
-def _local_correlation(a: np.ndarray, b: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-    """Correlation in Gaussian windows (1 where both are flat), and the larger local standard deviation."""
-    mean_a, mean_b = _blur(a), _blur(b)
-    variance_a = np.maximum(_blur(a * a) - mean_a**2, 0)
-    variance_b = np.maximum(_blur(b * b) - mean_b**2, 0)
-    covariance = _blur(a * b) - mean_a * mean_b
-    correlation = (covariance + NOISE) / np.sqrt((variance_a + NOISE) * (variance_b + NOISE))
-    return correlation, np.sqrt(np.maximum(variance_a, variance_b))
-
-
-def _blur(image: np.ndarray) -> np.ndarray:
-    return cv2.GaussianBlur(image, (0, 0), 2.0)

@@ -104,6 +104,42 @@ def test_a_reverse_shot_and_dim_light_are_no_interruptions():
     assert (found.cuts(0.5), found.interruptions(0.5)) == ([], [])
 
 
+def dissolved(first, second, length):
+    """Two shots of equal length, which blend in their middle."""
+    share = np.clip((np.arange(len(first)) - len(first) // 2) / length + 0.5, 0, 1)[:, None, None, None]
+    return ((1 - share) * first + share * second).astype(np.uint8)
+
+
+@pytest.mark.slow_repeats
+@pytest.mark.parametrize("length", [4, 12, 30])
+def test_a_dissolve_is_one_cut_near_its_middle(length):
+    found = detected(dissolved(pan(1, length + 8, 1), pan(2, length + 8, 1)[::-1], length))
+    assert found.cuts(0.5) == [pytest.approx(length / 2 + 4, abs=length / 4)]
+    assert found.cuts(1) == []
+
+
+@pytest.mark.slow
+def test_a_dissolve_is_found_between_black_bars():
+    frames = dissolved(pan(1, 16, 2, 180, 320), pan(2, 16, 1, 180, 320), 8)
+    assert find_cuts(in_bars(frame, "letterbox") for frame in frames) == [pytest.approx(8, abs=2)]
+
+
+@pytest.mark.slow
+def test_a_fade_is_a_cut_only_if_another_view_follows():
+    shot, gain = pan(5, 41, 1), np.minimum(np.abs(np.arange(-20, 21)) / 16, 1)[:, None, None, None]
+    assert find_cuts((gain * shot).astype(np.uint8)) == []
+    two = np.concatenate([shot[:20], pan(2, 21, 1)])
+    assert find_cuts((gain * two).astype(np.uint8)) == [pytest.approx(20, abs=2)]
+
+
+@pytest.mark.slow
+def test_fog_and_a_loss_of_focus_are_no_dissolves():
+    shot, amounts = pan(5, 24, 2), np.sin(np.linspace(0.1, 3, 24))
+    foggy = [frame + 0.7 * amount * (200.0 - frame) for frame, amount in zip(shot, amounts, strict=True)]
+    soft = [cv2.GaussianBlur(frame, (0, 0), 3 * amount) for frame, amount in zip(shot, amounts, strict=True)]
+    assert find_cuts(np.uint8(foggy)) == find_cuts(soft) == []
+
+
 @pytest.mark.slow
 def test_frames_without_content():
     assert find_cuts(np.zeros((6, 40, 40, 3), np.uint8)) == []
@@ -190,6 +226,13 @@ def test_pictures_that_are_stored_several_times_are_no_cuts(davis, times):
 def test_every_cut_between_the_shots_of_davis(davis):
     for first, second in itertools.combinations(davis, 2):
         assert find_cuts(np.concatenate([first[-5:], second[:5]])) == [5]
+
+
+@pytest.mark.slow
+def test_dissolves_between_the_shots_of_davis_and_none_inside_them(davis):
+    assert [find_cuts(shot[::stride]) for shot in davis for stride in (1, 3)] == [[]] * 16
+    for first, second in itertools.pairwise(davis):
+        assert find_cuts(dissolved(first[:20], second[:20], 10)) == [pytest.approx(10, abs=3)]
 
 
 @pytest.mark.slow
