@@ -21,12 +21,12 @@ from everypoint.data.video.masks import has_shape
 from everypoint.data.video.paths import image_files, shown
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.folders import depth_among_frames
-from everypoint.data.video.sources.image_kinds import DEPTH_WORD
 from everypoint.data.video.sources.user_files import OWN_DEPTH
 from everypoint.errors import ConfigError, InputError
 from everypoint.geometry import nearest_cells
 from everypoint.supervision.depth.base import DepthBackend
-from everypoint.supervision.depth.formats import DISPARITY, NOT_DEPTH, Maps, open_maps
+from everypoint.supervision.depth.formats import open_maps
+from everypoint.supervision.depth.naming import check_names
 from everypoint.supervision.depth.pairing import depth_series, files_of_frames, maps_of_frames
 from everypoint.supervision.depth.scaling import DepthScale
 
@@ -118,25 +118,14 @@ class FileDepth(DepthBackend):
             own = {path / image.name for image in images} if images and images[0].parent.samefile(path) else set()
             pattern, files = depth_series(path, meta, names, own, inverse=inverse)
         with open_maps(files[0], inverse=inverse) as maps:
-            self._check_names(files[0], pattern, maps)
+            is_read_as_depth = not inverse and maps.read(0).dtype != np.uint8
+            check_names(files[0], maps.key, pattern, meta.name, is_read_as_depth=is_read_as_depth)
             if len(files) == 1 and (maps.length > 1 or path.is_file()):
                 indices = maps_of_frames(shown(files[0]), maps.length, meta, names)
                 yield files, lambda t: (files[0], maps.read(indices[t]))
                 return
         paired = files_of_frames(files, meta, names)
         yield paired, lambda t: (paired[t], _only_map(paired[t], inverse=inverse))
-
-    def _check_names(self, file: Path, pattern: str, maps: Maps) -> None:
-        """Raise :class:`InputError` if the array, its file or its folder is named after another quantity.
-
-        The innermost name that mentions depth or disparity counts.
-        """
-        what, key = f"{shown(file)} cannot be used as depth", maps.key
-        if other := NOT_DEPTH.search(key if DEPTH_WORD.search(key) else f"{key} {pattern}"):
-            raise InputError(what, f"it is called {other[0]!r}", "rename it if it contains depth")
-        name = next(filter(DEPTH_WORD.search, (key, pattern, file.parent.name)), "")
-        if (disparity := DISPARITY.search(name)) and not self._options.inverse and maps.read(0).dtype != np.uint8:
-            raise InputError(what, f"it is called {disparity[0]!r}", "set depth.inverse, or rename it if it is depth")
 
 
 def _only_map(file: Path, *, inverse: bool) -> np.ndarray:

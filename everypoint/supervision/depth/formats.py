@@ -26,7 +26,9 @@ NUMBERS = (*ARRAYS, ".exr", ".pfm")  # formats that never hold a mere preview
 SUFFIXES = (*NUMBERS, ".pgm", *sorted(IMAGE_SUFFIXES))
 AGAIN = "write it again"
 _UNREADABLE = *DAMAGED, EOFError, RuntimeError, zipfile.BadZipFile, zlib.error, cv2.error
-DISPARITY = re.compile(r"(?<![a-z])(?:disp(?:s|arity|arities)?|inv(?:erse)?[ _-]?depths?)(?![a-z])", re.IGNORECASE)
+DISPARITY = re.compile(
+    r"(?<![a-z])(?:(?:mono)?disp(?:arity|arities)?(?:map)?s?|inv(?:erse)?[ _-]?depths?)(?![a-z])", re.IGNORECASE
+)
 NOT_DEPTH = re.compile(  # what depth models and data sets save beside it
     r"(?<![a-z])(?:conf(?:idence)?|uncertainty|masks?|valid|sky|normals?|flow|error|poses?|[ie][nx]trinsics?)(?![a-z])",
     re.IGNORECASE,

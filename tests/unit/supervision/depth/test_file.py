@@ -200,6 +200,30 @@ def test_files_that_are_called_something_else_are_no_depth(tmp_path, name, cure)
         read((tmp_path / name).parent)
 
 
+@pytest.mark.slow_repeats
+@pytest.mark.parametrize(
+    "name",
+    [
+        *("unidepth_disp/clip/0.npy", "unidepth_disp/480p/clip/0.npy", "disparity/depth_0.npy", "dispmaps/0.npz"),
+        *("depth_anything/clip/0.npy", "aligned_depth_anything_v2/1x/0.npy", "aligned_depth_anything_colmap/1x/0.npy"),
+    ],
+)
+def test_a_folder_may_tell_that_its_files_need_inverse(tmp_path, name):
+    write(tmp_path / name, 1 / VALUES)
+    with pytest.raises(InputError, match="set depth.inverse"):
+        read((tmp_path / name).parent)
+    np.testing.assert_allclose(read((tmp_path / name).parent, inverse=True)[0], VALUES, rtol=1e-3)  # float16
+
+
+@pytest.mark.parametrize(
+    "name",
+    ["disp/depth/0.npy", "disp/a/b/c/0.npy", "depth_anything_metric/0.npy", "Depth-Anything-V2/out/0_raw_depth.npy"],
+)
+def test_a_nearer_name_of_depth_wins_and_distant_folders_do_not_count(tmp_path, name):
+    write(tmp_path / name, VALUES)
+    assert np.array_equal(read((tmp_path / name).parent)[0], VALUES)
+
+
 def test_inverse_chooses_between_depth_and_disparity(tmp_path):
     write(tmp_path / "files" / "depth_0.npy", VALUES)
     write(tmp_path / "files" / "disp_0.npy", 0.5 / VALUES)
