@@ -4,6 +4,7 @@ import dataclasses
 
 import numpy as np
 
+from everypoint.applications.exports.crop import crop_of
 from everypoint.applications.measure.plane import Plane
 from everypoint.applications.measure.units import pixel_aspect
 from everypoint.base.artifacts.rates import as_played
@@ -56,8 +57,15 @@ def add(clip, name, markers):
 clip = clip_in_use()
 if FIRST != 1:
     clip.frame_start = FIRST
-added = [add(clip, name, markers) for name, markers in TRACKS]
+{uncrop}added = [add(clip, name, markers) for name, markers in TRACKS]
 '''
+_UNCROP = """if tuple(clip.size) == ({stored_width}, {stored_height}):  # Blender ignores the crop that the video states
+    for _, markers in TRACKS:
+        markers[:] = [
+            (frame, ({left} + x * {width}) / {stored_width}, ({bottom} + y * {height}) / {stored_height}, hidden)
+            for frame, x, y, hidden in markers
+        ]
+"""
 
 _OPERATE = '''
 
@@ -114,10 +122,21 @@ def markers_of(tracks: Tracks, first: int = 1) -> str:
         begin, lasts = tracks.start_time + np.array(times), np.diff(times) / int(tracks.meta.get("stride", 1))
         spans = np.column_stack([begin, begin + np.append(lasts, lasts[-1])]).round(6)
         shown = dict(zip(numbers.tolist(), spans.tolist(), strict=True))
-    script = _SCRIPT.format(height=height, width=width, tracks="".join(entries), first=int(first), shown=shown)
+    script = _SCRIPT.format(
+        height=height, width=width, tracks="".join(entries), first=int(first), shown=shown, uncrop=_uncrop(tracks)
+    )
     return script + (
         f"clip.tracking.camera.pixel_aspect = {aspect:g}\n" if (aspect := pixel_aspect(tracks)) != 1 else ""
     )
+
+
+def _uncrop(tracks: Tracks) -> str:
+    """The lines that move the markers into the stored frame, if that is what Blender shows of a video with a crop."""
+    if not any(crop := crop_of(tracks.meta)):
+        return ""
+    sides = map(int, (*tracks.frame_size, *crop.around(tracks.frame_size), crop.left, crop.bottom))
+    names = "height", "width", "stored_height", "stored_width", "left", "bottom"
+    return _UNCROP.format(**dict(zip(names, sides, strict=True)))
 
 
 def corner_pin(plane: Plane, first: int) -> str:

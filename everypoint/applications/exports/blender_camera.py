@@ -4,6 +4,7 @@ import logging
 
 import numpy as np
 
+from everypoint.applications.exports.crop import warn_of_crop
 from everypoint.applications.exports.levelling import levelled
 from everypoint.applications.reconstruction.result import Geometry, Shot
 from everypoint.base.artifacts.rates import steady_rate
@@ -62,6 +63,7 @@ def camera_script(geometry: Geometry, shot: Shot, first: int) -> str:
     (fx, fy), (cx, cy), lens = shot.camera
     if lens and any(lens.distortion):
         logger.warning("Blender's camera has no distortion, so it fits the undistorted video")
+    warn_of_crop(geometry.meta, geometry.frame_size)
     height, width = geometry.frame_size
     poses, points = in_blender_axes(geometry, shot)
     rate, numbers = _timing(geometry)

@@ -10,6 +10,7 @@ from typing import Any
 from numpy.typing import ArrayLike
 
 from everypoint.applications.exports import after_effects, blender, nuke
+from everypoint.applications.exports.crop import warn_of_crop
 from everypoint.applications.exports.footage import save_stabilised
 from everypoint.applications.exports.labels import save_labels
 from everypoint.applications.measure.curves import measures_of
@@ -63,5 +64,7 @@ def write_derived(
     else:
         if (times := tracks.meta.get("times")) and not kind.startswith("blender") and "timed_by" not in tracks.meta:
             log.warning("%s: %s", tracks.meta.get("video", out), advice(times))
+        if not kind.startswith("blender"):  # whose script adapts
+            warn_of_crop(tracks.meta, tracks.frame_size)
         atomic.write_text(out, TEXTS[kind](plane, known.first if first is None else first))
     return f"a surface of {count} tracks, with frame {tracks.source_frames[plane.frame]} as the reference"

@@ -22,6 +22,7 @@ import numpy as np
 
 from everypoint.applications.exports.after_effects import position as after_effects
 from everypoint.applications.exports.blender import markers_of as blender
+from everypoint.applications.exports.crop import warn_of_crop
 from everypoint.applications.exports.nuke import tracker
 from everypoint.applications.exports.poses import save_deeplabcut, save_napari, save_sleap
 from everypoint.base.artifacts import atomic
@@ -154,6 +155,8 @@ def write(
     if kind not in FORMATS:
         raise InputError(f"there is no format {kind!r}", cure=nearest(kind, [*FORMATS, *DERIVED]))
     out, known, total = Path(out), FORMATS[kind], tracks.xy.shape[1]
+    if kind in ("nuke", "nuke-tracker", "after-effects", "napari"):
+        warn_of_crop(tracks.meta, tracks.frame_size)
     if known.first is None:
         save_deeplabcut(out, tracks, scorer) if scorer and kind == "deeplabcut" else WHOLE[kind](out, tracks)
         return Written(total, total, 0)

@@ -11,6 +11,7 @@ import numpy as np
 from everypoint.base.artifacts import atomic
 from everypoint.data.points.images import shows
 from everypoint.data.video.decoding.images import decode_image
+from everypoint.data.video.decoding.pixels import Margins
 from everypoint.data.video.paths import bytes_of
 from everypoint.data.video.reader import Reader
 from everypoint.data.video.sources.content import content_of
@@ -30,6 +31,7 @@ class Folder:
     Attributes:
         images: the extracted images, by frame of the source.
         others: the frames in use whose image is cropped or shows something else.
+        corners: where our frame starts (x, y) in the images that lack the container's crop, by frame of the source.
         written: our labels as we last wrote them, by image.
     """
 
@@ -43,10 +45,15 @@ class Folder:
             record = atomic.read_json(path / RECORD)
             self.written, self._video = {name: _row(row) for name, row in record["labels"].items()}, record["video"]
         self.others: set[int] = set()
+        self.corners: dict[int, tuple[int, int]] = {}
         self._alike: dict[int, bool] = {}
+        crop, (height, width) = Margins(*frames.meta.crop), frames.meta.size
         for t in range(len(frames)):
             if (number := frames.meta.start + t * frames.meta.stride) in self.images:
                 image = decode_image(bytes_of(self.images[number]), self.images[number].name)
+                if image.shape[:2] == crop.around((height, width)):
+                    self.corners[number] = crop.left, crop.top
+                    image = image[crop.top : crop.top + height, crop.left : crop.left + width]
                 if image.shape == frames[t].shape:
                     self._alike[number] = shows(image, frames[t])
                 self.others |= set() if self._alike.get(number) else {number}

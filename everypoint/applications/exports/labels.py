@@ -20,6 +20,7 @@ from everypoint.base.artifacts.stored_tracks import DOUBTFUL, Tracks
 from everypoint.base.artifacts.users_files import writing
 from everypoint.config.reading.text import decoded
 from everypoint.config.reading.yaml_file import read_yaml
+from everypoint.data.video.decoding.pixels import Margins
 from everypoint.errors import InputError, nearest, require
 
 PLACEHOLDER = re.compile(r"bodypart\d|objectA|individual\d")  # the names in a new project
@@ -83,10 +84,12 @@ class Project:
         listed = [self.file.parent / name.replace("\\", "/") for name in self._names("video_sets")]
         return [*listed, *(self.file.parent / "videos" / video.name for video in listed)]
 
-    def with_video(self, video: Path, size: tuple[int, int]) -> str | None:
+    def with_video(self, video: Path, size: tuple[int, int], crop: Margins) -> str | None:
         """The file's text with these names and with the video, whose labels are unused otherwise; None: no change."""
         if video.stem not in {listed.stem for listed in self.videos}:
-            added = {str(video.absolute()): {"crop": f"0, {size[1]}, 0, {size[0]}"}}
+            added = {
+                str(video.absolute()): {"crop": f"{crop.left}, {crop.left + size[1]}, {crop.top}, {crop.top + size[0]}"}
+            }
             self._changes["video_sets"] = (self.config.get("video_sets") or {}) | added
         if not self._changes:
             return None
@@ -113,7 +116,7 @@ def save_labels(path: Path, tracks: Tracks, video: Path, count: int | None = Non
         folder = folder_for(project.file.parent / FOLDER, video, frames, project.videos)
         copy = project.file.parent / "videos" / f"{folder.path.name}{video.suffix}"  # DeepLabCut goes by its name
         listed = video if folder.path.name == video.stem else copy
-        config = project.with_video(listed, tracks.frame_size)
+        config = project.with_video(listed, tracks.frame_size, Margins(*frames.meta.crop))
         file = folder.path / f"CollectedData_{project.scorer}.h5"
         header_rows = 4 if project.several else 3  # a project of several animals has a row of individuals
         before, numbers = _labelled(file, header_rows), tracks.source_frames.tolist()
@@ -124,7 +127,8 @@ def save_labels(path: Path, tracks: Tracks, video: Path, count: int | None = Non
         chosen = _varied(tracks, sure, is_free, extracted, count or int(project.config.get("numframes2pick") or 20))
         rows = dict(before)
         for t in sorted({*chosen, *np.flatnonzero(is_ours).tolist()}):
-            places = zip(keypoints, geometry.raster_to_index(tracks.xy[t]).tolist(), sure[t], strict=True)
+            xy = geometry.raster_to_index(tracks.xy[t]) + np.float32(folder.corners.get(numbers[t], 0))
+            places = zip(keypoints, xy.tolist(), sure[t], strict=True)
             new = {part: {(*part, "x"): x, (*part, "y"): y} if seen else {} for part, (x, y), seen in places}
             rows[names[t]] = folder.replace(names[t], before.get(names[t], {}), new)
         if rows == before:

@@ -1,6 +1,7 @@
 """Tracks for programs that analyse motion: napari, DeepLabCut and SLEAP.
 
-All three count the frames of the source video from 0, and place the first pixel's centre at (0, 0).
+All three count the frames of the source video from 0, and place the first pixel's centre at (0, 0). DeepLabCut and
+SLEAP ignore a container's crop.
 """
 
 from __future__ import annotations
@@ -14,11 +15,13 @@ from typing import Any
 import numpy as np
 
 from everypoint import geometry
+from everypoint.applications.exports.crop import crop_of, uncropped
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.stored_tracks import Tracks, csv_cell
 from everypoint.errors import InputError, require
 
 SCORER = "everypoint"
+UNCROPPED_SCORER = "everypoint_uncropped"  # tells the import that positions count from the corner of the stored frame
 
 
 def save_napari(path: str | os.PathLike[str], tracks: Tracks) -> None:
@@ -32,13 +35,14 @@ def save_napari(path: str | os.PathLike[str], tracks: Tracks) -> None:
     atomic.write_text(path, "".join(parts))
 
 
-def save_deeplabcut(path: str | os.PathLike[str], tracks: Tracks, scorer: str = SCORER) -> None:
+def save_deeplabcut(path: str | os.PathLike[str], tracks: Tracks, scorer: str = "") -> None:
     """Write a CSV file or an ``.h5`` as DeepLabCut does after the analysis of a video. Each track is a body part.
 
     There is a row for every frame of the source up to the last one in use, because DeepLabCut numbers frames by rows.
     The likelihood is the confidence, and 0 where a point is hidden or its frame is not in use.
     """
-    tracks, animals, names = _individuals(tracks)
+    scorer = scorer or (UNCROPPED_SCORER if any(crop_of(tracks.meta)) else SCORER)
+    tracks, animals, names = _individuals(uncropped(tracks))
     levels = {"scorer": [scorer] * len(names), "individuals": animals, "bodyparts": names}
     heads = [
         [level, *(csv_cell(name) for name in of for _ in range(3))]
@@ -99,7 +103,7 @@ def save_sleap(path: str | os.PathLike[str], tracks: Tracks) -> None:
     tracks than a skeleton can hold.
     """
     sleap_io = require("sleap_io", "a file for SLEAP")
-    full, animals, parts = _individuals(tracks)
+    full, animals, parts = _individuals(uncropped(tracks))
     own = [part for _, part in tracks.body_parts]
     groups = list(dict.fromkeys(animals or (group for group, _ in tracks.body_parts)))
     if not animals and len(groups) > 1:  # their ids tell these groups apart
@@ -109,6 +113,8 @@ def save_sleap(path: str | os.PathLike[str], tracks: Tracks) -> None:
     individuals = list(map(sleap_io.Track, groups if animals or (len(groups) == 1 and groups[0]) else [SCORER]))
     # SLEAP looks for the video beside the file, and asks if it has another name.
     video = sleap_io.Video(f"{tracks.meta.get('video', 'video')}.mp4", open_backend=False)
+    if any(crop_of(tracks.meta)):  # the size tells the import where positions count from
+        video.backend_metadata["shape"] = [int(tracks.source_frames[-1]) + 1, *full.frame_size, 3]
     shape = len(full.xy), len(individuals), -1
     xy = np.where(full.seen[..., None], geometry.raster_to_index(full.xy), np.nan).reshape(*shape, 2)
     scores = np.where(full.seen, full.confidence, 0).reshape(shape)

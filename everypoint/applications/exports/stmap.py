@@ -12,6 +12,7 @@ from pathlib import Path
 import numpy as np
 
 from everypoint import geometry
+from everypoint.applications.exports.crop import warn_of_crop
 from everypoint.applications.exports.formats import check_replaceable
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import FolderWriter
@@ -33,6 +34,7 @@ def save_stmaps(folder: str | os.PathLike[str], dense: Dense, *, first: int = 1,
     :class:`everypoint.errors.InputError` for a folder that contains other files.
     """
     check_stmaps(folder)
+    warn_of_crop(dense.meta, dense.size)
     numbers = (first + dense.source_frames).tolist()
     writer = FolderWriter(folder, {"format": "stmap", "numbers": numbers})
     for t, number in enumerate(numbers):

@@ -22,7 +22,15 @@ SAME_TIME = 0.002  # s; some containers count in milliseconds
 
 EXTRACTED = "frames.json"  # describes a frames.npy that was written apart from video.json
 _HASH = "frames_sha256"
-_OPTIONAL = {"clock": "auto", "timed_by": "", "files": [], "file_starts": [], "title": "", "interruptions": []}
+_OPTIONAL = {
+    "clock": "auto",
+    "timed_by": "",
+    "files": [],
+    "file_starts": [],
+    "title": "",
+    "interruptions": [],
+    "crop": [],
+}
 _SELECTION = {"channel": None, "plane": None}
 _OF_CAPTURE = {"slowdown": 1.0, "repeats": [], "converted_rate": False, "time_conflict": ""}  # see .times
 
@@ -69,6 +77,7 @@ class VideoMeta:
     converted_rate: bool = False  # these were inserted to raise the rate, and replace no lost pictures
     time_conflict: str = ""  # why the times of capture are unknown, and which option decides
     interruptions: list[list[int]] = field(default_factory=list)  # first frame and end of each flash, darkness or cover
+    crop: list[int] = field(default_factory=list)  # pixels that the container removes: top, bottom, left and right
     channel: int | None = None  # the option frames.channel
     plane: int | None = None  # the option frames.plane
 
@@ -120,7 +129,7 @@ class VideoMeta:
     def for_tracks(self) -> dict[str, Any]:
         """What a file of tracks records of its video."""
         times = self.uneven_times
-        calibration = ("assumed_rate", "playback_fps", "pixel_size", "unit", "picture", "timed_by")
+        calibration = ("assumed_rate", "playback_fps", "pixel_size", "unit", "picture", "timed_by", "crop")
         return {
             "video": self.name,
             "source_hash": self.source_hash,

@@ -18,6 +18,7 @@ from everypoint.base.artifacts.times import withheld_note
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.video.decoding import tiff
 from everypoint.data.video.decoding.ffmpeg import Stream, positive_number, probe, rounded_aspect
+from everypoint.data.video.decoding.pixels import NO_MARGINS, Margins
 from everypoint.data.video.decoding.stills import PICTURE_KINDS, STILL_FPS, is_stills
 from everypoint.data.video.paths import TIFF_SUFFIXES, image_files
 from everypoint.data.video.sources.archives.reading import open_pictures
@@ -46,12 +47,13 @@ class Calibration(NamedTuple):
     timed_by: str = ""
     slowdown: float = 1.0
     time_conflict: str = ""
+    crop: Margins = NO_MARGINS
 
 
 def of_stream(entry: Entry, stream: Stream, times: Sequence[float], stride: int, restarts: int = 0) -> Calibration:
     """The calibration of a video file whose frames in use play at these ``times``, after ``restarts`` of its clock."""
     assumed = stream.container in _WITHOUT_TIMES and stream.fps in (None, STILL_FPS)
-    found = Calibration(assumed, pixel_aspect=stream.pixel_aspect)
+    found = Calibration(assumed, pixel_aspect=stream.pixel_aspect, crop=stream.crop)
     steps = [after - before for before, after in itertools.pairwise(times)]
     if entry.clock == "none" or not steps:
         return found
@@ -132,7 +134,7 @@ def _timed(times: list[float], timed_by: str) -> Calibration:
 
 def calibrated(meta: VideoMeta, calibration: Calibration) -> VideoMeta:
     """A description with a calibration. The times of images, which were counted at ``STILL_FPS``, become real ones."""
-    fields = calibration._asdict()
+    fields = calibration._asdict() | {"crop": list(calibration.crop) if any(calibration.crop) else []}
     times = (fields.pop("times") or [])[meta.start :: meta.stride][: meta.frames]
     if interval := fields.pop("interval"):
         if len(times) != meta.frames:

@@ -1,5 +1,6 @@
 """What a file declares wins over a guess: a likelihood, a crop, an unused sample."""
 
+import dataclasses
 import struct
 from pathlib import Path
 
@@ -8,12 +9,15 @@ import numpy as np
 import pytest
 import tifffile
 
+from everypoint.base.artifacts.stored_tracks import Tracks
 from everypoint.base.artifacts.video import VideoMeta
+from everypoint.config.applications.exports import FORMATS
 from everypoint.config.sections import FramesOptions
 from everypoint.data.points.reading import read_labels
 from everypoint.data.video.decoding.decode import read_frames
 from everypoint.data.video.masks import read_stored
 from everypoint.data.video.sources.discover import only_entry
+from tests.unit.applications.measure.made import tracks_of
 from tests.unit.data.video.clips import pattern
 from tests.unit.data.video.decoding.test_stack_axes import with_clean_aperture
 
@@ -94,3 +98,39 @@ def test_labels_land_on_their_dot_in_a_cropped_video(tmp_path: Path, quarter_tur
         file.write_text(HEADER.format("DLC" if kind == "results" else "everypoint") + f"0,{x},{y},1.0\n")
     rows = read_labels(file, meta, entry).rows
     assert (rows.x[0] - 0.5, rows.y[0] - 0.5) == dot_in(frames[0])
+
+
+def tracks_of_the_dot(video: Path) -> Tracks:
+    frames, meta = read_frames(only_entry(video), AS_IS)
+    made = tracks_of(np.tile(np.add(dot_in(frames[0]), 0.5), (len(frames), 1, 1)), ["dot"], size=meta.size)
+    return dataclasses.replace(made, meta=meta.for_tracks)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("quarter_turns", [0, 1])
+@pytest.mark.parametrize("kind", ["deeplabcut", "sleap"])
+def test_exports_land_on_the_dot_that_opencv_shows_and_come_back(tmp_path: Path, quarter_turns: int, kind: str) -> None:
+    video, file = cropped_video(tmp_path / "clip.mov", quarter_turns), tmp_path / f"out{FORMATS[kind].suffix}"
+    sleap = pytest.importorskip("sleap_io")
+    (tracks := tracks_of_the_dot(video)).export(kind, file)
+    if kind == "sleap":
+        exported = sleap.load_slp(str(file), open_videos=False)[0].instances[0].numpy()[0]
+    else:
+        exported = np.loadtxt(file, delimiter=",", skiprows=3)[0, 1:3]
+    assert tuple(exported) == dot_in(cv2.VideoCapture(video).read()[1])
+    entry = only_entry(video)
+    rows = read_labels(file, read_frames(entry, AS_IS)[1], entry).rows
+    assert [rows.x[0], rows.y[0]] == tracks.xy[0, 0].tolist()
+
+
+@pytest.mark.slow
+def test_training_labels_land_on_the_dot_in_extracted_images_and_in_ours(tmp_path: Path) -> None:
+    video, folder = cropped_video(tmp_path / "clip.mov", 0), tmp_path / "project/labeled-data/clip"
+    folder.mkdir(parents=True)
+    (config := tmp_path / "project/config.yaml").write_text("scorer: kim\nbodyparts: [dot]\n")
+    cv2.imwrite(folder / "img0.png", cv2.VideoCapture(video).read()[1])
+    tracks_of_the_dot(video).export("deeplabcut-labels", config, video=video, limit=2)
+    rows = [line.split(",")[2:] for line in (folder / "CollectedData_kim.csv").read_text().splitlines()[3:]]
+    assert len(rows) == 2
+    assert [(float(x), float(y)) for _, x, y in rows] == [dot_in(cv2.imread(folder / image)) for image, _, _ in rows]
+    assert "crop: 26, 306, 16, 216" in config.read_text()

@@ -55,8 +55,9 @@ def read(source: Source) -> Labels | None:
     predicted = not folder or name.startswith("machinelabels") or scorer.startswith(NETWORKS) or _is_rated(table)
     # Refined labels keep their old likelihood.
     status = Status.PREDICTED if predicted and "collecteddata" not in name else Status.VISIBLE
-    crops = [] if scorer == "everypoint" else _crops(config, lambda name: name == folder)
-    assumed = functools.cache(lambda: _assumed(source, crops, known=bool(config) or scorer == "everypoint"))
+    is_ours = scorer in ("everypoint", "everypoint_uncropped")
+    crops = [] if is_ours else _crops(config, lambda name: name == folder)
+    assumed = functools.cache(lambda: _assumed(source, crops, known=bool(config) or is_ours))
     origin = None if folder else _origin_of_results(source.path, source.video)
     images: dict[int, LabelledImage] = {}
     with Cells(table) as cells:
@@ -168,7 +169,10 @@ def _origin_of_results(table: Path, video: Path) -> tuple[int, int] | None:
 
 
 def _in_frame(source: Source, corner: tuple[int, int], scorer: str = "") -> tuple[int, int]:
-    """Convert a position in DeepLabCut's frames, which lack the container's crop, to ours. Our exports have it."""
+    """Convert a position in DeepLabCut's frames, which lack the container's crop, to ours.
+
+    Tables with the scorer ``everypoint`` count from the crop's corner already.
+    """
     return corner if scorer == "everypoint" else (corner[0] - source.crop.left, corner[1] - source.crop.top)
 
 

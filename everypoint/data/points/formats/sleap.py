@@ -50,11 +50,14 @@ def read_slp(source: Source) -> Labels | None:
 
 
 def _corner(source: Source, project: Any, video: Any = None) -> tuple[int, int]:
-    """The corner of SLEAP's frames in ours. They lack the container's crop, unless they have its size or are ours."""
+    """The corner of SLEAP's frames in ours. They lack the container's crop, unless they have its size.
+
+    Exports of ours that state no size count from the crop's corner.
+    """
     is_ours = any(skeleton.name == "everypoint" for skeleton in project.skeletons)
-    if is_ours or (video is not None and _size_of(video) == source.meta.original_size):
-        return 0, 0
-    return -source.crop.left, -source.crop.top
+    size = () if video is None else _size_of(video)
+    is_cropped = size == source.meta.original_size if size else is_ours
+    return (0, 0) if is_cropped else (-source.crop.left, -source.crop.top)
 
 
 def _size_of(video: Any) -> tuple[int, ...]:

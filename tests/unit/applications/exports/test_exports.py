@@ -79,9 +79,9 @@ class ClipTracks(list):
         return self[-1]
 
 
-def run_in_blender(monkeypatch, text: str, *, in_editor: bool = True) -> ClipTracks:
+def run_in_blender(monkeypatch, text: str, *, in_editor: bool = True, size=SIZE) -> ClipTracks:
     """Run a script with a stand-in for ``bpy`` and return the tracks of the clip."""
-    clip = SimpleNamespace(tracking=SimpleNamespace(tracks=ClipTracks()))
+    clip = SimpleNamespace(size=size[::-1], tracking=SimpleNamespace(tracks=ClipTracks()))
     space = SimpleNamespace(active=SimpleNamespace(clip=clip))
     areas = [SimpleNamespace(type="VIEW_3D"), SimpleNamespace(type="CLIP_EDITOR", spaces=space)]
     bpy = ModuleType("bpy")
@@ -131,6 +131,18 @@ def test_blender_comes_back(tracks, monkeypatch, in_editor):
         assert np.array_equal(muted, ~tracks.visible[:, column])
         raster = [(x * SIZE[1], (1 - y) * SIZE[0]) for x, y in (marker.co for marker in track.markers.values())]
         assert np.abs(np.array(raster) - tracks.xy[:, column]).max() <= PRECISION
+
+
+@pytest.mark.parametrize(("shown", "place"), [((40, 60), (10 / 60, 35 / 40)), ((43, 67), (13 / 67, 37 / 43))])
+def test_blender_gets_the_same_place_whether_or_not_it_applies_a_crop(monkeypatch, shown, place):
+    one = dataclasses.replace(tracks_of(np.array([[(10.0, 5.0)]]), (40, 60)), meta={"crop": [1, 2, 3, 4]})
+    (track,) = run_in_blender(monkeypatch, formats.blender(one), size=shown)
+    assert track.markers[1].co == pytest.approx(place)
+
+
+def test_a_crop_is_named_for_programs_that_may_ignore_it(tracks, tmp_path, caplog):
+    formats.write(dataclasses.replace(tracks, meta={"crop": [1, 2, 3, 4]}), tmp_path / "a.nk", "nuke-tracker")
+    assert "shows 1927x1083 pixels, crop the video there to the 1920x1080 from (3, 1)" in caplog.text
 
 
 def test_blender_without_a_clip_says_so(tracks, monkeypatch):
