@@ -175,12 +175,23 @@ def run(arguments: argparse.Namespace) -> None:
 
 
 def _file_of(arguments: argparse.Namespace, truths: list[GroundTruth], truth: GroundTruth) -> Path:
-    """The prediction for one video: PRED itself, or what is named after the video in the folder PRED."""
+    """The prediction for one video: PRED itself, or what is named after the video in the folder PRED.
+
+    Results may instead have the video's position in GT, as DINO-Tracker's have. Their queries show a wrong pairing.
+    """
     from everypoint.base.artifacts.external.containers import SUFFIXES
 
     if arguments.prediction.is_dir():
-        paths = [arguments.prediction / f"{_file_stem(truth.name)}{suffix}" for suffix in (*SUFFIXES, "")]
-        return next((path for path in paths if path.exists()), paths[0] if truths[1:] else arguments.prediction)
+        stems = [_file_stem(truth.name), *([] if truth.name.isdecimal() else [truth.number])]
+        paths = [arguments.prediction / f"{stem}{suffix}" for stem in stems for suffix in (*SUFFIXES, "")]
+        if found := next(filter(Path.exists, paths), None):
+            return found
+        if len(truths) > 1:
+            cure = (
+                f"name each file or folder after its video, number them from 0 as in {arguments.truth}, or use --video"
+            )
+            raise InputError(f"{paths[0]} does not exist", cure=cure)
+        return arguments.prediction
     if len(truths) > 1:
         raise InputError(
             f"{arguments.truth} has {len(truths)} videos",
@@ -205,6 +216,8 @@ def _evaluate(path: Path, truth: GroundTruth, arguments: argparse.Namespace) -> 
     from everypoint.evaluate.protocol import evaluate_tracks
 
     notes, frames = {}, tracked_frames(path)
+    if path != arguments.prediction and path.stem == str(truth.number) != truth.name:
+        notes["tracks"] = f"{path}, by the video's position in the ground truth"
     if frames and len(frames) != truth.occluded.shape[1]:
         truth = truth.in_frames(frames)
         notes["range"] = f"only the tracked frames count: {frames[0]} to {frames[-1]} in steps of {frames.step}"

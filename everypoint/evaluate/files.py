@@ -40,6 +40,7 @@ class GroundTruth:
     occluded: np.ndarray
     clip: DatasetClip | None = None
     entry: Entry | None = None  # of a clip
+    number: int = 0  # its position among all videos of the ground truth
 
     def in_frames(self, frames: range) -> GroundTruth:
         """The ground truth of a run on some frames of the video; unchanged if it does not cover these.
@@ -67,7 +68,7 @@ def load_ground_truth(path: Path, video: str | None = None) -> list[GroundTruth]
     for file, name, entry in _entries(path):
         names.append(name)
         if video in (None, name):
-            truths.append(_ground_truth(file, name, entry))
+            truths.append(replace(_ground_truth(file, name, entry), number=len(names) - 1))
     if not truths:
         raise InputError(f"{path} has no video {video!r}", f"it has {len(names)}: {', '.join(sorted(names)[:8])}")
     if not (truths := [truth for truth in truths if not truth.clip or truth.clip.labels.count]):

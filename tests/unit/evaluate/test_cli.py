@@ -54,6 +54,17 @@ def scores_of(capsys, *arguments):
     return json.loads(out)
 
 
+def test_numbered_results_are_paired_with_the_videos_in_their_order(tmp_path, truth, capsys):
+    (folder := tmp_path / "numbered").mkdir()
+    assert "number them from 0" in evaluate(capsys, folder, truth)[2]
+    for number in range(2):
+        predict(folder, number, str(number))
+    assert scores_of(capsys, folder, truth)["mean"]["strided"]["average_jaccard"] == 1
+    assert "1.npz, by the video's position" in evaluate(capsys, folder, truth, "--video", "dog")[1]
+    predict(folder, 0, "1")
+    assert evaluate(capsys, folder, truth)[0] == 1, "tracks of another video miss their queries"
+
+
 def test_table_states_the_protocol(tmp_path, truth, capsys):
     path, _ = predict(tmp_path)
     code, out, _ = evaluate(capsys, path, truth, "--video", "cat")

@@ -26,6 +26,7 @@ from everypoint.data.video.sources.image_kinds import DEPTH_WORD
 from everypoint.data.video.sources.listing import UNLISTED, Listing
 from everypoint.data.video.sources.mask_folders import with_masks
 from everypoint.data.video.sources.names import Kind, Source, names_of, title_of
+from everypoint.data.video.sources.reduced_copies import without_reduced_copies
 from everypoint.data.video.sources.tapvid import index_of, pickles_of
 from everypoint.data.video.timing.chapters import advise_joining
 from everypoint.errors import InputError, some
@@ -200,7 +201,7 @@ def _from_videos(root: Path, results: Path | None = None, containers: ContainerO
         raise InputError(f"the folder {shown(root)} does not exist", cure="create it and put videos into it")
     search = Search(root, results, containers=containers is not None)
     found = search.scan()
-    found = with_masks(without_depth(_as_one_video(root, search, found) or found))
+    found = with_masks(without_depth(without_reduced_copies(_as_one_video(root, search, found) or found)))
     if containers and search.containers:
         _add_containers(found, search.containers, containers)
     for sentence in found.notes:

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from everypoint.data.points.table import Sheet, Table
 from everypoint.data.video.sources.archives.base import check_block, check_count, unreadable
 from everypoint.data.video.sources.notices import Notice, report
-from everypoint.errors import shown
+from everypoint.errors import InputError, shown
 
 JSON_SUFFIXES, PARQUET_SUFFIXES = (".jsonl", ".ndjson"), (".parquet",)
 _INTEGER = re.compile(r"0|-?[1-9][0-9]{0,17}")  # 007 is an id, and stays text
@@ -73,20 +73,35 @@ def _distinct(header: Sequence[str]) -> list[str]:
 
 
 def json_table(file: Path) -> ListTable:
-    """The rows of a file with one JSON object per line."""
-    records = list(_json_records(Sheet(file)))
-    return ListTable(shown(file.name), list({name: 0 for record in records for name in record.cells}), records)
+    """The rows of a file with one JSON object per line, or with one array of objects.
+
+    Raises :class:`InputError` if it contains no object.
+    """
+    sheet = Sheet(file)
+    records = [
+        Record(where, cells) if isinstance(cells, dict) else Record(where, {}, "it is not a JSON object")
+        for where, cells in _json_values(sheet)
+    ]
+    if all(record.problem for record in records):
+        cure = 'write one per line, such as {"path": "clip.mp4"}'
+        raise InputError(f"{sheet.name} is not a list of clips", "none of its rows is a JSON object", cure)
+    return ListTable(sheet.name, list({name: 0 for record in records for name in record.cells}), records)
 
 
-def _json_records(sheet: Sheet) -> Iterator[Record]:
-    for number, line in enumerate(sheet.lines(), 1):
-        if line.strip():
-            try:
-                cells = json.loads(line)
-            except ValueError, RecursionError:
-                cells = None
-            where = f"line {number} of {sheet.name}"
-            yield Record(where, cells) if isinstance(cells, dict) else Record(where, {}, "it is not a JSON object")
+def _json_values(sheet: Sheet) -> Iterator[tuple[str, Any]]:
+    """Each row's name for messages, and its value."""
+    lines = {number: line for number, line in enumerate(sheet.lines(), 1) if line.strip()}
+    if isinstance(array := _parsed("\n".join(lines.values())), list):  # several values fail after the first
+        return ((f"item {number} of {sheet.name}", item) for number, item in enumerate(array, 1))
+    return ((f"line {number} of {sheet.name}", _parsed(line)) for number, line in lines.items())
+
+
+def _parsed(text: str) -> Any:
+    """None if the text is not one JSON value."""
+    try:
+        return json.loads(text)
+    except ValueError, RecursionError:
+        return None
 
 
 def parquet_table(file: Path) -> ListTable:

@@ -232,7 +232,9 @@ def test_all_formats_give_the_same_clips():
     rows.to_csv("a.csv")
     rows.to_json("a.jsonl", orient="records", lines=True)
     rows.to_parquet("a.parquet")
-    for name in ("a.csv", "a.jsonl", "a.parquet"):
+    rows.to_json("array.jsonl", orient="records")
+    rows.to_json("indented.jsonl", orient="records", indent=2)
+    for name in ("a.csv", "a.jsonl", "a.parquet", "array.jsonl", "indented.jsonl"):
         assert listings("", name, path="data/{id}.mp4") == [
             Listing(2, 9, columns={"id": "a", "key": "-x/1", "class": 3}),
             Listing(None, 7, columns={"id": "c", "key": "007", "class": 3}),
@@ -240,6 +242,12 @@ def test_all_formats_give_the_same_clips():
         assert list_clips(name, path="data/{id}.mp4", name="{key}")[0].columns["given_name"] == "-x/1"
         with pytest.raises(EverypointError, match="set lists.path to a template such as 'videos/{id}.mp4'"):
             list_clips(name)
+
+
+@pytest.mark.parametrize("text", ['["data/a.mp4"]', "[]", '{\n"path": "data/a.mp4"\n}'])
+def test_json_without_a_row_is_not_blamed_on_a_column(text):
+    with pytest.raises(EverypointError, match="none of its rows is a JSON object"):
+        listed(text, name="a.jsonl")
 
 
 def test_the_files_of_kinetics_are_cut_already():
