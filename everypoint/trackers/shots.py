@@ -12,7 +12,7 @@ import numpy as np
 
 from everypoint.base.artifacts.points import Corrections
 from everypoint.base.track_arrays import TracksWithError
-from everypoint.data.video.decoding.cuts import NEIGHBOURS, find_cuts
+from everypoint.data.video.decoding.cuts.detector import NEIGHBOURS, find_cuts
 from everypoint.data.video.views import picked
 
 SMALL_SIZE = (256, 192)  # width and height at which the frames of a stream are compared

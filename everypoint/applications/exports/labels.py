@@ -127,7 +127,7 @@ def save_labels(path: Path, tracks: Tracks, video: Path, count: int | None = Non
         chosen = _varied(tracks, sure, is_free, extracted, count or int(project.config.get("numframes2pick") or 20))
         rows = dict(before)
         for t in sorted({*chosen, *np.flatnonzero(is_ours).tolist()}):
-            xy = geometry.raster_to_index(tracks.xy[t]) + np.float32(folder.corners.get(numbers[t], 0))
+            xy = geometry.raster_to_index(tracks.xy[t]) + np.array(folder.corners.get(numbers[t], 0), np.float32)
             places = zip(keypoints, xy.tolist(), sure[t], strict=True)
             new = {part: {(*part, "x"): x, (*part, "y"): y} if seen else {} for part, (x, y), seen in places}
             rows[names[t]] = folder.replace(names[t], before.get(names[t], {}), new)

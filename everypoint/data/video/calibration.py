@@ -134,7 +134,8 @@ def _timed(times: list[float], timed_by: str) -> Calibration:
 
 def calibrated(meta: VideoMeta, calibration: Calibration) -> VideoMeta:
     """A description with a calibration. The times of images, which were counted at ``STILL_FPS``, become real ones."""
-    fields = calibration._asdict() | {"crop": list(calibration.crop) if any(calibration.crop) else []}
+    fields = calibration._asdict()
+    fields["crop"] = list(calibration.crop) if any(calibration.crop) else []
     times = (fields.pop("times") or [])[meta.start :: meta.stride][: meta.frames]
     if interval := fields.pop("interval"):
         if len(times) != meta.frames:

@@ -9,7 +9,7 @@ import numpy as np
 from everypoint.base.host.threads import together
 from everypoint.base.numerics import bilinear
 from everypoint.correspondences.flow.compiled_dis import CompiledDis
-from everypoint.data.video.decoding.cuts import find_cuts
+from everypoint.data.video.decoding.cuts.detector import find_cuts
 from everypoint.geometry import inside_index, length
 from everypoint.trackers.live.descriptors import DescriptorMap
 from everypoint.trackers.live.frames import halved, resized

@@ -26,7 +26,7 @@ from everypoint.correspondences.flow.key_motion import BLOCK_FRAMES, KeyMotion
 from everypoint.correspondences.flow.live import LiveFlows
 from everypoint.correspondences.flow.pairs import plan_pairs
 from everypoint.correspondences.spill import Spill, open_spill
-from everypoint.data.video.decoding.cuts import find_cuts
+from everypoint.data.video.decoding.cuts.detector import find_cuts
 from everypoint.data.video.views import enlarged, picked, window
 from everypoint.trackers.base import open_tracker
 from everypoint.trackers.quick.between_keys import WindowKeys

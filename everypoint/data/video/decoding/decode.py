@@ -19,7 +19,7 @@ from everypoint.base.host.threads import in_threads
 from everypoint.config.sections import FramesOptions
 from everypoint.data.video.calibration import Calibration, calibrated, of_stills, of_stream
 from everypoint.data.video.decoding.bars import BarDetector
-from everypoint.data.video.decoding.cuts import CutDetector
+from everypoint.data.video.decoding.cuts.detector import CutDetector
 from everypoint.data.video.decoding.episodes import within_episode
 from everypoint.data.video.decoding.ffmpeg import Stream
 from everypoint.data.video.decoding.frame_stream import FrameStream

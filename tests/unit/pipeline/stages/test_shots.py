@@ -3,7 +3,7 @@
 import pytest
 
 from everypoint.base.artifacts import atomic
-from everypoint.data.video.decoding.cuts import CutDetector
+from everypoint.data.video.decoding.cuts.detector import CutDetector
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 from everypoint.pipeline.stages import shots

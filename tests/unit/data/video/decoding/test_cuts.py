@@ -6,7 +6,7 @@ import cv2
 import numpy as np
 import pytest
 
-from everypoint.data.video.decoding.cuts import CutDetector
+from everypoint.data.video.decoding.cuts.detector import CutDetector
 from everypoint.errors import AssetError
 from tests.shared import shared
 

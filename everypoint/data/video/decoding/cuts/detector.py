@@ -26,8 +26,8 @@ import cv2
 import numpy as np
 
 from everypoint.data.video.decoding.bars import picture_of
-from everypoint.data.video.decoding.dissolves import Dissolve, DissolveFinder
-from everypoint.data.video.decoding.structure import blurred, change_despite_flow, flow_estimator
+from everypoint.data.video.decoding.cuts.dissolves import Dissolve, DissolveFinder
+from everypoint.data.video.decoding.cuts.structure import blurred, change_despite_flow, flow_estimator
 
 THUMBNAIL = 96  # longer side in pixels
 NEIGHBOURS = 3  # frames on either side that define the usual change

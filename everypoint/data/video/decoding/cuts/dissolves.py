@@ -19,7 +19,7 @@ import cv2
 import numpy as np
 
 from everypoint.base.numerics import bilinear
-from everypoint.data.video.decoding.structure import blurred, flow_estimator, structural_change
+from everypoint.data.video.decoding.cuts.structure import blurred, flow_estimator, structural_change
 
 HALF_WINDOWS = 1, 2, 3, 4, 6, 8, 12, 16, 24, 32, 48  # frames on either side of the middle
 CELLS = 4, 3  # columns and rows in which contrast is measured
@@ -118,7 +118,8 @@ def _score(window: Sequence[_Frame]) -> float:
     pictures, inside = _along_the_flow(window)
     if inside.mean() < MIN_OVERLAP:
         return 0.0
-    change = structural_change(*(cv2.cvtColor(of, cv2.COLOR_RGB2GRAY) for of in pictures[::2]), inside)
+    start, end = (cv2.cvtColor(picture, cv2.COLOR_RGB2GRAY) for picture in pictures[::2])
+    change = structural_change(start, end, inside)
     coarse = np.stack([blurred(picture)[inside] for picture in pictures])  # the flow's errors matter less in these
     first, middle, last = (coarse - coarse.mean(axis=1, keepdims=True)).reshape(3, -1)
     if change < MIN_CHANGE or not _shows_both(first, middle, last):

@@ -1,0 +1,1 @@
+"""Finds where shots begin. ``detector`` finds hard cuts and fades, and asks ``dissolves``; both use ``structure``."""
