@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Never
 from numpy.typing import ArrayLike
 
 from everypoint.applications.reconstruction import result as stored_geometry
+from everypoint.base.artifacts.runs.stopped_fits import last_checkpoint
 from everypoint.base.artifacts.weights import is_model_file
 from everypoint.base.host import system
 from everypoint.base.numerics.modes import default_modes
@@ -193,7 +194,7 @@ def open_clip(
     if published and checkpoint is None:
         raise ConfigError("published options belong to a checkpoint", cure="pass checkpoint as well")
     device = checked_device(device)
-    if checkpoint is not None and is_model_file(checkpoint):
+    if checkpoint is not None and is_model_file(last_checkpoint(Path(checkpoint)) or checkpoint):
         if published:
             raise ConfigError(f"{checkpoint} is a model of everypoint", "it has no published options", "leave them out")
         return _with_model(video, Path(checkpoint), device, fps, frames, options, reuse=reuse)

@@ -227,6 +227,7 @@ def load_model(
 ) -> Model:
     """Read what :meth:`Model.save` has written, or a ``model.pt`` of the workflow.
 
+    A checkpoint is a model too, and the folder ``in-progress`` of an unfinished fit stands for its last one.
     The file is all that the model needs. With its ``video``, tracks are also refined if they were before it was saved.
     An encoding or a network that was passed to :func:`fit` must be in ``plugins`` again.
     Raises :class:`everypoint.errors.EverypointError` for another file, or for another video than the model's.

@@ -29,6 +29,7 @@ from everypoint.motion.probes import CURE, check_probes, mapped_probes
 from everypoint.motion.windows import WindowedModel
 
 SCHEMA_VERSION = 1  # of the file
+AS_MODEL = "as_model"  # the entry of a checkpoint by which it also is the file of a model
 # The arrays of long tracks that a model keeps.
 ARRAYS = ("xy", "visible", "first", "appearance", "taught", "key_times", "key_edges", "key_cells", "luma")
 
@@ -41,6 +42,12 @@ def save_model(path: str | os.PathLike[str], model: VideoModel | WindowedModel) 
         inference = None if model.inference == model.window(0).inference else model.inference
         copy_windows(model.path, path, {"inference": inference, "warnings": model.warnings}, _window_without_luma)
         return
+    content = model_content(model)
+    atomic.write_with(path, lambda file: torch.save(content, file))
+
+
+def model_content(model: VideoModel) -> dict[str, Any]:
+    """What the file of a model contains. A checkpoint has it as its entry ``AS_MODEL``."""
     content: dict[str, Any] = {
         "schema_version": SCHEMA_VERSION,
         "frames": model.frames,
@@ -67,7 +74,7 @@ def save_model(path: str | os.PathLike[str], model: VideoModel | WindowedModel) 
         content["long_tracks"] = {name: torch.from_numpy(of) for name, of in arrays.items() if of is not None}
         content["calibrated"] = model.calibrated
         content |= {"lacks_luma": True} if model.lacks_luma else {}
-    atomic.write_with(path, lambda file: torch.save(_without_luma(content), file))
+    return _without_luma(content)
 
 
 def _without_luma(content: dict[str, Any]) -> dict[str, Any]:
@@ -136,6 +143,7 @@ def _load(file: str | os.PathLike[str] | BinaryIO, path: str | os.PathLike[str],
         if not isinstance(file, (str, os.PathLike)):
             file.seek(0)
         content = torch.load(file, map_location="cpu", weights_only=True)
+        content = content.get(AS_MODEL, content)
         if content["schema_version"] != SCHEMA_VERSION:
             raise ValueError(f"its schema version is {content['schema_version']}, not {SCHEMA_VERSION}")
         model = _rebuilt(content, path)

@@ -13,7 +13,7 @@ from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.checkpoint import Checkpoints
 from everypoint.base.artifacts.long_tracks import LongTracks, load_long_tracks
 from everypoint.base.artifacts.matches import Matches, load_matches
-from everypoint.base.artifacts.runs.fit_log import fit_warnings
+from everypoint.base.artifacts.runs.stopped_fits import CHECKPOINTS
 from everypoint.base.artifacts.video import VideoMeta, load_frames, load_meta
 from everypoint.base.host.threads import torch_on_one_thread
 from everypoint.base.numerics.reproducible import products_in
@@ -69,7 +69,7 @@ def optimize(inputs: FitInputs, setup: Setup, folder: Path, *, name: str = "", k
         data = with_objects(data, inputs.labels)
     frames, prior = load_frames(inputs.frames), _prior(preset, inputs.depth) if inputs.depth else None
     images = enlarged(frames, data.size)
-    checkpoints = Checkpoints(folder / "checkpoints", key)
+    checkpoints = Checkpoints(folder / CHECKPOINTS, key)
     # torch adds up gradients in an order that depends on its threads; the compiled loops use the shared pool instead
     with products_in(preset.optimize.matmul, device), torch_on_one_thread():
         trainer = prepare(data, preset, device, setup.seed, images, prior)
@@ -78,6 +78,7 @@ def optimize(inputs: FitInputs, setup: Setup, folder: Path, *, name: str = "", k
             trainer.plugins.video = TrainingVideo(inputs.video or meta.name, meta, maps, device)
         trainer.model.video, trainer.model.preset = meta, name
         trainer.model.plugin_code = installed_code(preset.model)
+        trainer.model.inference = inference_options(preset)
         check_reloading(trainer.model)
         trainer.accelerate()  # on the initial weights: near an optimum, rounding decides a gradient's direction
         if inputs.start:
@@ -89,14 +90,10 @@ def optimize(inputs: FitInputs, setup: Setup, folder: Path, *, name: str = "", k
             fitting.train()
         finally:
             trainer.release()
-    trainer.write_depth_maps()
-    trainer.model.warnings = fit_warnings(fitting.rows)
-    for sentence in trainer.model.warnings:  # whoever loads the model gets them as warnings
+    model = fitting.described_model()
+    for sentence in model.warnings or ():  # whoever loads the model gets them as warnings
         logger.info("%s", sentence)
-    trainer.model.fitted_on = fitting.fitted_on
-    trainer.model.inference = inference_options(preset)
-    trainer.model.loss_state = trainer.plugins.parameters.values()
-    save_model(folder / "model.pt", trainer.model)
+    save_model(folder / "model.pt", model)
     checkpoints.clear()
 
 

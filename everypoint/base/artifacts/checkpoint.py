@@ -5,12 +5,11 @@ If the fingerprint differs, such as the key of a fit, the run starts from scratc
 
 from __future__ import annotations
 
+import contextlib
 import logging
 import os
 from pathlib import Path
 from typing import Any
-
-import torch
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import sha256_of
@@ -30,13 +29,15 @@ class Checkpoints:
 
     def save(self, step: int, state: dict[str, Any]) -> Path:
         """Write the state after ``step`` steps, and keep only the checkpoint before it. Later ones are abandoned."""
+        import torch  # `status` and the plan look for checkpoints without it
+
         path = self.folder / f"checkpoint-{step:08d}.pt"
         atomic.write_with(path, lambda file: torch.save({"step": step, **state}, file))
         note = path.with_suffix(".json")
         atomic.write_json(note, {"fingerprint": self.fingerprint, "sha256": sha256_of(path), "step": step})
         old = [other for other in self._useless if other != note]
-        old += [other for other in self._newest_first() if other.name > note.name]
-        for other in old + [other for other in self._newest_first() if other not in old][KEEP:]:
+        old += [other for other in _notes(self.folder) if other.name > note.name]
+        for other in old + [other for other in _notes(self.folder) if other not in old][KEEP:]:
             other.with_suffix(".pt").unlink(missing_ok=True)
             other.unlink(missing_ok=True)
         self._useless = []
@@ -45,7 +46,7 @@ class Checkpoints:
     def load(self) -> dict[str, Any] | None:
         """The state in the newest undamaged checkpoint of this run, or None."""
         self._useless, problems = [], ""
-        for note in self._newest_first():
+        for note in _notes(self.folder):
             path = note.with_suffix(".pt")
             try:
                 state = self._read(path, atomic.read_json(note))
@@ -68,11 +69,20 @@ class Checkpoints:
     @retried
     def _read(self, path: Path, note: dict[str, Any]) -> dict[str, Any] | None:
         """The state in a checkpoint, or None if it belongs to another run."""
+        import torch
+
         if note["fingerprint"] != self.fingerprint:
             return None
         if sha256_of(path) != note["sha256"]:
             raise ArtifactError(f"{path.name} is damaged", "its hash differs")
         return torch.load(path, map_location="cpu", weights_only=True)
+
+    def adopt(self, fingerprint: str) -> None:
+        """Make the checkpoints of the run with another fingerprint those of this one."""
+        for note in _notes(self.folder) if fingerprint != self.fingerprint else ():
+            with contextlib.suppress(ArtifactError, KeyError, TypeError):  # `load` reports that it is damaged
+                if (content := atomic.read_json(note))["fingerprint"] == fingerprint:
+                    atomic.write_json(note, content | {"fingerprint": self.fingerprint})
 
     def clear(self) -> None:
         """Remove all checkpoints, after the run has finished."""
@@ -82,5 +92,17 @@ class Checkpoints:
             if not any(self.folder.iterdir()):
                 self.folder.rmdir()
 
-    def _newest_first(self) -> list[Path]:
-        return sorted(self.folder.glob("checkpoint-*.json"), reverse=True)
+
+def newest_checkpoint(folder: Path) -> Path | None:
+    """The file of the newest complete checkpoint in a folder."""
+    return next(filter(Path.is_file, (note.with_suffix(".pt") for note in _notes(folder))), None)
+
+
+def step_of(checkpoint: Path) -> int:
+    """The number of steps before a checkpoint."""
+    return int(checkpoint.stem.removeprefix("checkpoint-"))
+
+
+def _notes(folder: Path) -> list[Path]:
+    """The files that describe the checkpoints in a folder, the newest first."""
+    return sorted(folder.glob(f"checkpoint-{'[0-9]' * 8}.json"), reverse=True)

@@ -152,7 +152,7 @@ class Opened:
         """What the page needs to know besides frames and tracks."""
         meta = self.meta
         entry, folder = self.video.own_entry, save_folder(self.video)
-        models = [name for name in self.run.models if name in self.run.presets]
+        models = [name for name in self.run.models if name in self.run.presets] + list(self.run.unfinished)
         return {
             "frames": meta.frames,
             "start": meta.start,
@@ -161,9 +161,9 @@ class Opened:
             "aspect": meta.pixel_aspect,
             "shrunk": meta.shrunk,
             "fps": (meta.playback_fps or meta.fps) / meta.stride,
-            "presets": [{"name": name, "score": self.run.score(name)} for name in self.run.presets],
+            "presets": [{"name": name, "score": self.run.score(name)} for name in self.run.panels],
             "models": models,
-            "depths": [name for name in self.run.presets if name in models or name in self.run.depths],
+            "depths": [name for name in self.run.panels if name in models or name in self.run.depths],
             "tracker": self.video.preset,
             "file": shown(queries_file(entry)) if entry and entry.kind != "tapvid" else None,
             "folder": folder and shown(folder),

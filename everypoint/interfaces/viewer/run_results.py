@@ -12,6 +12,8 @@ import numpy as np
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.points import NO_RANGE, Corrections, Role, queries_in, roles_in
+from everypoint.base.artifacts.runs.fit_link import visible_path
+from everypoint.base.artifacts.runs.stopped_fits import StoppedFit, latest_stopped
 from everypoint.base.artifacts.stored_tracks import Tracks, load_tracks
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.base.track_arrays import has_position
@@ -63,6 +65,18 @@ class RunResults:
         """The files of the motion models that can be opened, by preset."""
         return self._archives("optimize/[!.]*/model.pt")
 
+    @functools.cached_property
+    def unfinished(self) -> dict[str, StoppedFit]:
+        """The fits that are running or were stopped, by preset. Their last checkpoints answer like models."""
+        folders = sorted(self.video.results.glob("optimize/[!.]*/")) if self.video.results else []
+        fits = {folder.name: latest_stopped(folder) for folder in folders if folder.name not in self.models}
+        return {preset: fit for preset, fit in fits.items() if fit and preset not in self.presets}
+
+    @property
+    def panels(self) -> list[str]:
+        """The presets that the page can show."""
+        return [*self.presets, *self.unfinished]
+
     def _archives(self, pattern: str) -> dict[str, Path]:
         """The zip archives that match a pattern, by preset, without those that have lost their end."""
         paths = sorted(self.video.results.glob(pattern)) if self.video.results else []
@@ -81,7 +95,7 @@ class RunResults:
         return found
 
     def problems(self) -> list[str]:
-        """A sentence for each file that is missing or damaged."""
+        """A sentence for each file that is missing or damaged, and for each unfinished fit."""
         if (results := self.video.results) is None:
             return []
         expected = expected_files(results) | {self._file("optimize", preset, "model.pt") for preset in self.depths}
@@ -93,7 +107,8 @@ class RunResults:
             with self._reading(queries):
                 atomic.load_npz(queries)
         effects = {path: self._effect(path) for path in sorted(self._unusable)} | self._lost_objects()
-        return [self._sentence(path, effect) for path, effect in effects.items() if effect]
+        lost = [self._sentence(path, effect) for path, effect in effects.items() if effect]
+        return lost + [_about_unfinished(preset, fit) for preset, fit in self.unfinished.items()]
 
     def _effect(self, path: Path) -> str:
         """What the page lacks without a file; empty if it concerns a preset that is not shown anyway."""
@@ -129,13 +144,17 @@ class RunResults:
 
     def model(self, preset: str) -> Path:
         """The file of a preset's motion model; raises :class:`InputError` if there is none, or another by now."""
+        if preset in self.unfinished:
+            return visible_path(self.unfinished[preset].folder)
         if preset not in self.models:
             raise InputError(f"{self.video.name} has no model of {preset}", cure="click the point again")
         self._snapshot.check(self.models[preset])
         return self.models[preset]
 
     def tracks(self, preset: str) -> Tracks:
-        """The tracks that the workflow has made with a preset."""
+        """The tracks that the workflow has made with a preset; none while its fit is unfinished."""
+        if preset in self.unfinished:
+            return _no_tracks(self.meta)
         if preset not in self.presets:
             raise InputError(f"{self.video.name} has no results of {preset}")
         self._snapshot.check(self.presets[preset])
@@ -188,6 +207,19 @@ class RunResults:
                 modes = atomic.read_json(path).get("modes") or {}
                 return next((scores.get("average_jaccard") for scores in modes.values()), None)
         return None
+
+
+def _about_unfinished(preset: str, fit: StoppedFit) -> str:
+    return (
+        f"The fit of {shown(preset)} is unfinished, at {fit.progress}. Its last checkpoint tracks your clicks. "
+        f"Its curve and any snapshots are in {shown(visible_path(fit.folder))}."
+    )
+
+
+def _no_tracks(meta: VideoMeta) -> Tracks:
+    shape = meta.frames, 0
+    arrays = np.zeros((*shape, 2), np.float32), np.zeros(shape, bool), np.zeros(shape, np.float32)
+    return Tracks(*arrays, np.zeros((0, 3)), np.zeros(0, str), meta.original_size, meta.fps)
 
 
 def tracked_points(video: Video, *, only_labelled: bool = False) -> list[Marked]:

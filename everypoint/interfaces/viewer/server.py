@@ -182,7 +182,7 @@ class Pages:
     def results(self, request: Request) -> Response:
         """The tracks that the workflow has made with a preset."""
         video, preset = self._video(request), request.path_params["preset"]
-        if preset not in video.run.presets:
+        if preset not in video.run.panels:
             raise HTTPException(404)
         return JSONResponse(tracks_data(video, video.run.tracks(preset)))
 

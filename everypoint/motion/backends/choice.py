@@ -2,6 +2,7 @@
 
 import contextlib
 import logging
+import time
 
 import torch
 
@@ -29,17 +30,19 @@ def uncompiled(options: OptimizeOptions, device: torch.device) -> Backend:
     return Backend(options.matmul if device.type == "cuda" else "float32")
 
 
-def choose(options: OptimizeOptions, device: torch.device, trial: Trial) -> Backend:
+def choose(options: OptimizeOptions, device: torch.device, trial: Trial, *, allows_half: bool = True) -> Backend:
     """The back end for a fit. That for CUDA must compile, and agree with the plain one on ``trial``.
 
     Otherwise the plain one follows after a warning, or a :class:`ResourceError` if ``optimize.compile`` is ``always``.
     """
     if not options.compiles_on_cuda or (options.compile == "auto" and device.type != "cuda"):
         return uncompiled(options, device)
-    fast = Cuda(options.matmul, half_precision=options.precision == "auto" and _has_bfloat16(device))
+    fast = Cuda(options.matmul, half_precision=allows_half and options.precision == "auto" and _has_bfloat16(device))
+    started = time.monotonic()
     complaint = _complaint(fast, trial) if device.type == "cuda" else f"it needs CUDA, but the device is {device.type}"
     if complaint is None:
         logger.info("the compiled step in %s agrees with the plain one", fast.arithmetic)
+        logger.info("compiling and checking it took %.1f s, which is no training time", time.monotonic() - started)
         return fast
     if options.compile == "always":
         raise ResourceError("the compiled step cannot be used", complaint, "set optimize.compile: auto")

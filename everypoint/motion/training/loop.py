@@ -10,16 +10,20 @@ from torch import Tensor
 
 from everypoint.base.artifacts.checkpoint import Checkpoints
 from everypoint.base.artifacts.runs.fit_link import linked
-from everypoint.base.artifacts.runs.fit_log import EXTRA_LOSS, RETRIES, Health, held_out_error
+from everypoint.base.artifacts.runs.fit_log import EXTRA_LOSS, RETRIES, Health, fit_warnings, held_out_error
 from everypoint.base.host.progress import Progress
 from everypoint.base.networks.training import Loop
 from everypoint.errors import TrainingError
+from everypoint.motion.files import AS_MODEL, model_content
+from everypoint.motion.model import VideoModel
+from everypoint.motion.training.clock import TrainingClock
 from everypoint.motion.training.pictures import Pictures
 from everypoint.motion.training.snapshots import Snapshots, remove_snapshots
 from everypoint.motion.training.trainer import Trainer
 
 CURVE_SECONDS = 10.0  # at least, between two writes of train.jsonl besides those at checkpoints
 MAX_RETRIES = 10  # each halves the learning rates
+OVERFLOWED = "overflowed"  # in a checkpoint: whether the fit has changed from float16 to float32
 NOISE_SHARE = 0.01  # of the longer side; an error that training may cause although the untrained model had none
 
 logger = logging.getLogger(__name__)
@@ -29,11 +33,18 @@ class CollapseError(Exception):
     """The present state is not finite, or its loss or its held-out error has risen steeply."""
 
 
+class NotFiniteError(CollapseError):
+    """The present state is not finite."""
+
+
 class Fitting(Loop):
     """One run in the folder around ``checkpoints``.
 
     After a collapse, the last good state becomes the newest checkpoint, and the run resumes from it with half of the
-    learning rates. Good states are those of log rows, so the result does not depend on when checkpoints were due.
+    learning rates. If float16 may have overflowed, it first resumes in float32, at the same rates.
+    Good states are those of log rows, so the result does not depend on when checkpoints were due.
+
+    Each checkpoint is also the file of a model, whose warnings tell that it is unfinished.
     """
 
     rate_option = "optimize.learning_rate"
@@ -48,35 +59,54 @@ class Fitting(Loop):
         super().__init__(trainer, checkpoints)
         self._pictures, self._snapshots = pictures, snapshots
         self._pictured_step, self._curve_written = 0, -math.inf
-        self._started = math.inf  # of the clock, which also counts the steps that a collapse has cost
+        self._clock = TrainingClock()  # it also counts the steps that a collapse has cost
         if names := trainer.plugins.in_step:
             self.rate_option += f", or check the values and gradients of the plug-in {' and '.join(names)}"
 
     @override
     def resume(self) -> None:
         """Run the steps that are left, and again after each collapse. Raises :class:`TrainingError` if that fails."""
-        with linked(self.folder):
+        with linked(self.folder), self._clock.running():
             while True:
                 try:
                     return super().resume()
                 except CollapseError as collapse:
-                    self._prepare_retry(str(collapse))
+                    self._prepare_retry(collapse)
 
-    def _prepare_retry(self, cause: str) -> None:
+    def _prepare_retry(self, collapse: CollapseError) -> None:
+        """Save the last good state as the newest checkpoint, with the remedy for a collapse."""
         step = self._good["step"]
-        if self._retries >= MAX_RETRIES:
+        remedy = {RETRIES: self._retries, OVERFLOWED: self._has_overflowed}
+        if isinstance(collapse, NotFiniteError) and self.trainer.backend.arithmetic == "float16":
+            logger.warning("%s: returning to step %d in float32, since float16 may have overflowed", collapse, step)
+            remedy[OVERFLOWED] = True
+        elif self._retries < MAX_RETRIES:
+            logger.info("%s: returning to step %d with half of the learning rates", collapse, step)
+            remedy[RETRIES] += 1
+        else:
             what = f"the training diverges after step {step}, even with 1/{2**self._retries} of the learning rates"
-            has_narrow_range = self.trainer.backend.arithmetic == "float16"
-            wider = ", or set optimize.precision to float32" if has_narrow_range else ""
-            raise TrainingError(what, cause, f"lower {self.rate_option}{wider}")
-        logger.info("%s: returning to step %d with half of the learning rates", cause, step)
-        self.checkpoints.save(step, self._good | {RETRIES: self._retries + 1})
+            raise TrainingError(what, str(collapse), f"lower {self.rate_option}")
+        self.trainer.load_state(self._good)
+        self.checkpoints.save(step, self._good | remedy | self._as_model(step))
+
+    def described_model(self) -> VideoModel:
+        """The model as it is now, with all that its file tells about its fit."""
+        self.trainer.write_depth_maps()
+        model = self.trainer.model
+        model.warnings, model.fitted_on = fit_warnings(self.rows), self.fitted_on
+        model.loss_state = self.trainer.plugins.parameters.values()
+        return model
+
+    def _as_model(self, step: int) -> dict[str, Any]:
+        """The entry by which the checkpoint after ``step`` steps can be loaded as a model."""
+        unfinished = f"the fit is unfinished: this is its state after step {step:,} of {self.options.steps:,}"
+        return {AS_MODEL: model_content(self.described_model()) | {"warnings": [unfinished]}}
 
     @override
     def require_finite(self, finite: bool, step: int) -> None:
         """Count values that are not finite as a collapse."""
         if not finite:
-            raise CollapseError("the loss or a weight is not finite")
+            raise NotFiniteError("the loss or a weight is not finite")
 
     @override
     def start(self, done: int, state: dict[str, Any]) -> None:
@@ -86,6 +116,10 @@ class Fitting(Loop):
         self._first_loss_of_phase = state.get("phase_loss", math.inf)
         self._retries, self._error_baseline = state.get(RETRIES, 0), state.get("first_error")
         self.trainer.rate_factor = 0.5**self._retries
+        self._has_overflowed = state.get(OVERFLOWED, False)
+        if self._has_overflowed and self.trainer.backend.arithmetic == "float16":
+            self.trainer.accelerate(allows_half=False)
+            self.trainer.load_state(state)  # the trial of a back end plans other steps
         before, now = state.get("fitted_on", []), _hardware(self.trainer)
         self.fitted_on: list[dict[str, str]] = before if now in before else [*before, now]
         if not done:
@@ -97,8 +131,8 @@ class Fitting(Loop):
         self._health = Health(self.rows, self._error_baseline)
         self._good: dict[str, Any] = state.get("last_good") or self._copied_state(done)  # a retry starts from it
         self._board = self.board("", done) if self.options.tensorboard else None
-        self._started = min(self._started, time.monotonic() - (self.rows[-1]["seconds"] if self.rows else 0.0))
-        left = (self.options.max_seconds or math.inf) - (time.monotonic() - self._started)
+        self._clock.start(self.rows[-1]["seconds"] if self.rows else 0.0)
+        left = (self.options.max_seconds or math.inf) - self._clock.seconds()
         self._progress = self.opened.enter_context(
             Progress(self.options.steps, "training", unit="steps", skipped=done, max_seconds=left, logger=logger)
         )
@@ -107,12 +141,12 @@ class Fitting(Loop):
     @override
     def state(self) -> dict[str, Any]:
         self.require_finite(all(map(math.isfinite, self._sums.values())), self._progress.done)
-        return self._own_state() | {"last_good": self._good}
+        return self._own_state() | {"last_good": self._good} | self._as_model(self._progress.done)
 
     def _own_state(self) -> dict[str, Any]:
         baselines = {"phase_loss": self._first_loss_of_phase, "first_error": self._error_baseline}
         progress = {"sums": self._sums, "phase": (self._phase, self._phase_start), RETRIES: self._retries}
-        return progress | baselines | {"fitted_on": self.fitted_on}
+        return progress | baselines | {"fitted_on": self.fitted_on, OVERFLOWED: self._has_overflowed}
 
     def _copied_state(self, step: int) -> dict[str, Any]:
         """The content of a checkpoint after ``step`` steps. A GPU keeps it, since a download would idle it."""
@@ -131,7 +165,7 @@ class Fitting(Loop):
         for name, value in terms.items():  # added on the device, without waiting for it
             self._sums[name] = self._sums.get(name, 0) + value
         self._progress.advance()
-        seconds = time.monotonic() - self._started
+        seconds = self._clock.seconds()
         is_last, snapshot = step == self.options.steps, self._snapshots and self._snapshots.is_due(step)
         if is_last or step % self.options.log_every == 0 or self._is_out_of_time(seconds):
             self._row(step, seconds)
@@ -170,11 +204,9 @@ class Fitting(Loop):
         """The values of a snapshot if one is due, or after ``optimize.steps``. Its time is no training time."""
         if not self._snapshots or not (self._snapshots.is_due(step) or step == self.options.steps):
             return {}
-        started = time.monotonic()
-        self.trainer.write_depth_maps()
-        values = self._snapshots.take(self.trainer.model, step)
-        self._started += time.monotonic() - started
-        return values
+        with self._clock.paused():
+            self.trainer.write_depth_maps()
+            return self._snapshots.take(self.trainer.model, step)
 
     def _row(self, step: int, seconds: float) -> None:
         """Append a log row with the mean losses and the held-out errors. Here the host waits for the device."""
@@ -221,11 +253,11 @@ class Fitting(Loop):
     def _show_pictures(self, step: int, seconds: float, *, forced: bool) -> None:
         """Give TensorBoard the pictures if they are due. Their time is no training time."""
         if self._board and self._pictures and step > self._pictured_step and self._pictures.due(seconds, forced=forced):
-            started, self._pictured_step = time.monotonic(), step
-            self.trainer.write_depth_maps()
-            for name, picture in self._pictures.make(self.trainer.model).items():
-                self._board.add_image(name, picture, step, dataformats="HWC")
-            self._started += time.monotonic() - started
+            self._pictured_step = step
+            with self._clock.paused():
+                self.trainer.write_depth_maps()
+                for name, picture in self._pictures.make(self.trainer.model).items():
+                    self._board.add_image(name, picture, step, dataformats="HWC")
 
 
 def _hardware(trainer: Trainer) -> dict[str, str]:

@@ -144,9 +144,9 @@ class Trainer:
 
     # --------------------------------------------------------------------------------------------- the back end
 
-    def accelerate(self) -> None:
+    def accelerate(self, *, allows_half: bool = True) -> None:
         """Change to a faster back end, if the options ask for one and it passes its check on :meth:`trial`."""
-        self.backend = choice.choose(self.options, self.device, self.trial())
+        self.backend = choice.choose(self.options, self.device, self.trial(), allows_half=allows_half)
 
     def trial(self) -> Trial:
         """The losses on which back ends are compared: those of the last step, for the first batch."""

@@ -9,6 +9,8 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from everypoint.base.artifacts.runs.fit_link import visible_path
+from everypoint.base.artifacts.runs.stopped_fits import last_checkpoint, latest_stopped
 from everypoint.base.artifacts.stored_tracks import Tracks
 from everypoint.base.artifacts.video import VideoMeta, hashes_conflict, load_meta
 from everypoint.base.artifacts.weights import is_model_file
@@ -49,10 +51,7 @@ class Saved(NamedTuple):
 
 def open_model(path: Path, device: str, changes: Mapping[str, Any] | None = None) -> Saved:
     """Load a model. The options of the run around it count, else those in its file; ``changes`` override both."""
-    if not is_model_file(path):
-        why = "there is no such file" if not path.is_file() else "it is damaged, or another program wrote it"
-        raise InputError(f"{path} is not a model of everypoint", why, "for published checkpoints see docs/published.md")
-    model = load_model(path, torch_device(device))
+    model = load_model(_model_file(path), torch_device(device))
     single = model.window(0) if isinstance(model, WindowedModel) else model
     name = single.preset or "model"
     options = dict(model.inference or _former_options(single))
@@ -71,6 +70,18 @@ def open_model(path: Path, device: str, changes: Mapping[str, Any] | None = None
     if isinstance(model, WindowedModel):
         options["features"] = method_from(FeatureMethod, model.features)
     return Saved(path, model, name, checked(ModelPreset, options, str(path)), _video_of(model, path), resized)
+
+
+def _model_file(path: Path) -> Path:
+    """The file of a model, or the last checkpoint in the folder of an unfinished fit."""
+    if is_model_file(file := last_checkpoint(path) or path):
+        return file
+    what = f"{file} is not a model of everypoint"
+    if path.name == "model.pt" and not path.exists() and (fit := latest_stopped(path.parent)):
+        cure = f"run again, or load {visible_path(fit.folder)} for its last checkpoint"
+        raise InputError(what, f"its fit is unfinished, at {fit.progress}", cure)
+    why = "there is no such file" if not file.is_file() else "it is damaged, or another program wrote it"
+    raise InputError(what, why, "for published checkpoints see docs/published.md")
 
 
 def _former_options(model: VideoModel) -> dict[str, Any]:

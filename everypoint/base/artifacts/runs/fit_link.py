@@ -1,4 +1,4 @@
-"""A visible path for the curve and the snapshots of a fit in progress, whose own folder is hidden.
+"""A visible path for the checkpoints, the curve and the snapshots of an unfinished fit, whose own folder is hidden.
 
 It is a symbolic link beside the documented files, so it replaces nothing that an earlier fit has published.
 """
@@ -13,6 +13,7 @@ from pathlib import Path
 
 from everypoint.base.artifacts.runs.heartbeat import last_beats, lock_path
 from everypoint.base.artifacts.runs.result import KEYED
+from everypoint.base.artifacts.runs.stopped_fits import last_checkpoint, latest_stopped
 
 NAME = "in-progress"
 LOGGED = re.compile(r": train\.jsonl and any snapshots are in (.+)")  # how `status` finds the folder in a log
@@ -45,25 +46,31 @@ def for_job(outputs: Sequence[Path]) -> Iterator[None]:
 
 @contextlib.contextmanager
 def linked(folder: Path) -> Iterator[None]:
-    """Keep the link to a fit's folder within the block, and log it. Without a link, the log names the folder."""
-    shown = folder
-    with contextlib.ExitStack() as stack:
-        if link := _link.get():
-            with contextlib.suppress(OSError):  # Windows and some file systems refuse links
-                link.parent.mkdir(parents=True, exist_ok=True)
-                _remove(link)
-                link.symlink_to(os.path.relpath(folder.resolve(), link.parent.resolve()), target_is_directory=True)
-                stack.callback(_remove, shown := link)
-        logger.info("train.jsonl and any snapshots are in %s", shown)
-        yield
+    """Link to a fit's folder until the block succeeds, and log the link. Without one, the log names the folder."""
+    if link := _link.get():
+        with contextlib.suppress(OSError):  # Windows and some file systems refuse links
+            link.parent.mkdir(parents=True, exist_ok=True)
+            _remove(link)
+            link.symlink_to(os.path.relpath(folder.resolve(), link.parent.resolve()), target_is_directory=True)
+    logger.info("train.jsonl and any snapshots are in %s", link if link and link.is_symlink() else folder)
+    yield
+    if link:
+        _remove(link)
+
+
+def visible_path(folder: Path) -> Path:
+    """The link to the folder ``VIDEO/optimize/PRESET/.KEY`` of a fit, or else that folder."""
+    link = folder.with_name(NAME)
+    return link if link.resolve() == folder.resolve() else folder
 
 
 def remove_stale_links(results: Path) -> None:
-    """Remove the links that killed jobs have left."""
+    """Remove the links of fits that have neither a job nor a checkpoint, or that a later fit has superseded."""
     for link in results.glob(f"*/optimize/*/{NAME}*"):
         preset, part = link.parent.name, link.name[len(NAME) + 1 :]
         log = link.parents[2] / "logs" / (f"window.{preset}.{part}.log" if part else f"optimize.{preset}.log")
-        if not last_beats(lock_path(log), grace=0):
+        is_stopped = last_checkpoint(link) and (part or latest_stopped(link.parent))
+        if not is_stopped and not last_beats(lock_path(log), grace=0):
             _remove(link)
 
 

@@ -12,6 +12,7 @@ from everypoint.base.artifacts.runs import fit_link
 from everypoint.base.artifacts.runs.heartbeat import RUN_LOCK, last_beats
 from everypoint.errors import InputError, shown, some
 from everypoint.interfaces.commands.run.job_states import JobState, job_states
+from everypoint.interfaces.commands.run.stopped import stopped_lines
 from everypoint.pipeline.plan.display.job_logs import recorded_cause, text_of
 from everypoint.pipeline.plan.display.job_record import read_record
 
@@ -38,6 +39,7 @@ def status(results: Path, *, everything: bool = False) -> str:
             stages = collections.Counter(job.stage for job in own).most_common()
             lines += ["", f"{len(own):,} {state}: {', '.join(f'{stage} {count:,}' for stage, count in stages)}"]
             lines += (f"  {line}" for line in _details(results, own, len(own) if everything else most, everything))
+    lines += stopped_lines(results, {(job.video, job.name) for job in jobs if job.state == "running"}, everything)
     return "\n".join(map(shown, lines))
 
 

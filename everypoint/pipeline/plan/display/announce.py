@@ -14,7 +14,7 @@ from typing import Any
 
 from everypoint.base.artifacts.runs import events
 from everypoint.config.cost import START
-from everypoint.pipeline.plan import changes
+from everypoint.pipeline.plan import changes, stopped
 from everypoint.pipeline.plan.advice import Coming
 from everypoint.pipeline.plan.display.job_logs import recorded_cause
 from everypoint.pipeline.plan.plan import Plan
@@ -75,11 +75,12 @@ def coming(workflow: Any, rules: Rules) -> Coming:
 def changes_of(workflow: Any, rules: Rules) -> list[str]:
     """Sentences about what a run replaces and restores; none if it only adds results."""
     found = []
-    for step in steps_of(workflow, rules):
+    for step in (steps := list(steps_of(workflow, rules))):
         if (cause := rules.cause(step)) or rules.restores(step):
             change = changes.Change(step.video.name, step.stage.folder, cause, rules.restores(step), is_stored(step))
             found.append((sum(1 for _ in step.with_inputs()), change))  # a cause comes before its effects
-    return changes.sentences(change for _, change in sorted(found))
+    fits = [step for step in steps if step.stage.fits and not rules.restores(step)]
+    return changes.sentences(change for _, change in sorted(found)) + stopped.sentences(rules.plan.places, fits)
 
 
 def stages_to_run(workflow: Any) -> set[tuple[str, str]]:

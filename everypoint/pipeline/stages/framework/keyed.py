@@ -10,6 +10,7 @@ from everypoint.base.artifacts.runs.key import KEY_FILE, Key, files_in, load_key
 from everypoint.base.artifacts.runs.set_aside import remove
 from everypoint.base.artifacts.runs.store import Store
 from everypoint.errors import ResourceError
+from everypoint.pipeline.jobs.resuming import take_over
 from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step
 
 CHECKED_WHEN_READ = "frames.npy"  # against the hash in video.json, so its key file needs none
@@ -89,6 +90,8 @@ class KeyedResult:
     ) -> Key:
         key = derive()._replace(digest=self.key.digest, owner=self.key.owner) if derive else self.key
         self._begin()
+        if self.store and self.stage.fits:
+            take_over(self.folder, key, self.store)
         started = time.monotonic()
         compute()
         key = key._replace(seconds=time.monotonic() - started)
