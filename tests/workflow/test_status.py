@@ -10,6 +10,7 @@ import time
 
 import pytest
 
+import everypoint
 from everypoint.base.artifacts.runs.fit_log import load_rows
 from everypoint.interfaces.commands.run.status import status
 from everypoint.pipeline.plan.display.job_record import read_record
@@ -62,7 +63,10 @@ def test_a_finished_a_running_and_an_interrupted_run(workspace):
     assert re.search(r"clip optimize motion-model \d+ of 1,000,000 steps [\d.]+ px [\d.]+ \d+ (h|min) .* process", text)
     assert f"Curves and snapshots: {link}" in text
     assert "are in results/clip/optimize/motion-model/in-progress" in workflow.logs()
-    assert not link.is_symlink()
+    assert load_rows(link / "train.jsonl")[0]["step"] == 5
+    assert list(link.glob("snapshots/*.png"))
+    assert re.search(rf"clip, motion-model: step \d+ of 1,000,000 in {link}", shown(workflow))
+    assert "This run continues the stopped fit of clip (motion-model, at step" in workflow.run("-n").output
     assert "running" not in shown(workflow)
     assert re.search(r"waiting: (.+\n)+ clip optimize motion-model \d+ of 1,000,000 steps", shown(workflow))
 
@@ -71,6 +75,8 @@ def test_a_finished_a_running_and_an_interrupted_run(workspace):
     assert "Videos done: 1 of 2." in shown(workflow)
     assert "clip optimize motion-model 10 steps" in shown(workflow)
     assert path.read_bytes() == model
+    assert not link.is_symlink()
+    assert "Unfinished" not in shown(workflow)
 
 
 def test_the_windows_of_a_long_video(workspace):
@@ -80,7 +86,7 @@ def test_the_windows_of_a_long_video(workspace):
     text = watch_and_stop(workflow, link := workflow.results / "clip/optimize/motion-model/in-progress-2of2")
     assert re.search(r"clip window motion-model 2 of 2 \d+ of 1,000,000 steps [\d.]+ px", text)
     assert str(link) in text
-    assert not list(link.parent.glob("in-progress*"))
+    assert everypoint.load_model(link).frames == 8
 
 
 def test_jobs_that_appear_after_a_checkpoint(workspace):

@@ -233,7 +233,7 @@ class Opened:
     @_Once
     def run(self) -> RunResults:
         """What the workflow has made."""
-        return RunResults(self.video, self.meta, self.snapshot)
+        return RunResults(self.video, self.meta, self.snapshot, self.track)
 
     @_Once
     def work(self) -> Work:

@@ -19,7 +19,9 @@ def shown_as_python(video: Opened, sent: SentStudy) -> str:
     trimming = f".between({frames[0]}, {frames[-1]})" if len(frames) < video.meta.frames else ""
     tracked, stored = [], dict[str, list[str]]()
     for point in sent.points:
-        if point.source and point.source[0] != (point.model or video.video.preset):
+        if point.source and point.source[0] in video.run.unfinished:
+            tracked.append(point.marked()._replace(model=point.source[0]))
+        elif point.source and point.source[0] != (point.model or video.video.preset):
             stored.setdefault(point.source[0], []).append(point.source[1])
         else:
             tracked.append(point.marked())
@@ -65,6 +67,8 @@ def _opening(video: Opened, model: str) -> str:
     preset = model or (source.preset if source.preset != DEFAULT_PRESET else "")
     paths = [str(path) for path in ([source.results] if source.results else source.entry.files)]
     arguments = [repr(paths if len(paths) > 1 else paths[0]), *([repr(preset)] if preset else [])]
+    if model in video.run.unfinished:  # the preset's name would start a fit
+        arguments[1] = f"checkpoint={str(video.run.model(model))!r}"
     options = {} if source.results else changed(source.frames.model_dump())
     return ", ".join([*arguments, *(f"{name}={value!r}" for name, value in options.items())])
 

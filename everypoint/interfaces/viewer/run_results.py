@@ -4,7 +4,7 @@ import contextlib
 import functools
 import logging
 import zipfile
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -47,9 +47,12 @@ OF_SHOWN_PRESETS = ("model.pt", "pseudo_depth.npy", "metrics.json")
 
 
 class RunResults:
-    """The workflow's results for one video, which may have none."""
+    """The workflow's results for one video, which may have none. ``track`` tracks points by the models they name."""
 
-    def __init__(self, video: Video, meta: VideoMeta, snapshot: Snapshot) -> None:
+    def __init__(
+        self, video: Video, meta: VideoMeta, snapshot: Snapshot, track: Callable[[list[Marked]], Tracks]
+    ) -> None:
+        self._track = track
         self.video = video
         self.meta = meta
         self._snapshot = snapshot
@@ -152,9 +155,10 @@ class RunResults:
         return self.models[preset]
 
     def tracks(self, preset: str) -> Tracks:
-        """The tracks that the workflow has made with a preset; none while its fit is unfinished."""
+        """The tracks that the workflow has made with a preset. An unfinished fit tracks the labelled points now."""
         if preset in self.unfinished:
-            return _no_tracks(self.meta)
+            marked = [point._replace(model=preset) for point in tracked_points(self.video, only_labelled=True)]
+            return self._track(marked) if marked else _no_tracks(self.meta)
         if preset not in self.presets:
             raise InputError(f"{self.video.name} has no results of {preset}")
         self._snapshot.check(self.presets[preset])
@@ -211,7 +215,7 @@ class RunResults:
 
 def _about_unfinished(preset: str, fit: StoppedFit) -> str:
     return (
-        f"The fit of {shown(preset)} is unfinished, at {fit.progress}. Its last checkpoint tracks your clicks. "
+        f"The fit of {shown(preset)} is unfinished, at {fit.progress}. Its last checkpoint tracks your points. "
         f"Its curve and any snapshots are in {shown(visible_path(fit.folder))}."
     )
 

@@ -71,7 +71,7 @@ def deviations(backend: Backend, trial: Trial) -> Deviations:
             gradient_errors.append(Deviation(operation.__qualname__, max(_errors(found, expected))))
         return tree_map_only(Tensor, _leaf, result)
 
-    with run_by(comparing):
+    with backend.running(), run_by(comparing):  # under other settings, the first step would compile again
         terms = {name: term.detach() for name, term in trial.losses().items()}
     with torch.no_grad(), run_by(None):
         true = trial.losses()

@@ -28,6 +28,11 @@ class Cuda(Backend):
     def __init__(self, matmul: str, *, half_precision: bool) -> None:
         super().__init__("float16" if half_precision else matmul)
         self._replacements = {rectified_sum: _compiled_sum} | (HALF_FORMS if half_precision else {})
+        self._sums = half.float32_sums if half_precision else contextlib.nullcontext
+
+    @override
+    def running(self) -> contextlib.AbstractContextManager[None]:
+        return self._sums()
 
     @override
     def step(self) -> contextlib.AbstractContextManager[None]:

@@ -1,6 +1,7 @@
 """The 16-bit forms of the operations in :mod:`everypoint.motion.layers` that make up the hidden layers."""
 
-from collections.abc import Sequence
+import contextlib
+from collections.abc import Iterator, Sequence
 from typing import Any, override
 
 import torch
@@ -15,6 +16,21 @@ from everypoint.motion.layers.linear import Layer
 ACTIVATION = torch.float16  # its 11 bits are those of TF32; a coupling's result is a coordinate
 GRADIENT = torch.bfloat16  # its range is that of float32, so the loss needs no scaling
 FIELD = torch.bfloat16  # the field gives colours and opacities, but no coordinates
+
+
+@contextlib.contextmanager
+def float32_sums() -> Iterator[None]:
+    """Within the block, cuBLAS adds up 16-bit products in float32. A weight's gradient is a sum over all samples.
+
+    By default it may round partial sums to 16 bits; see "Numerical accuracy" in torch's notes.
+    """
+    products = torch.backends.cuda.matmul
+    with contextlib.ExitStack() as restoring:
+        for switch in ("allow_fp16_reduced_precision_reduction", "allow_bf16_reduced_precision_reduction"):
+            if getattr(products, switch):
+                restoring.callback(setattr, products, switch, True)
+                setattr(products, switch, False)
+        yield
 
 
 def hidden_layer(x: Tensor, weight: Tensor, bias: Tensor) -> Tensor:

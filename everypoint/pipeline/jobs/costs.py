@@ -55,6 +55,9 @@ GPU_PAYS = 600.0  # core seconds from which a job of a fast preset waits for a G
 MOST_SHARDS = 1024
 SWEEPS = 6  # of a walk and its refinement over all flows; flows that were dropped are computed again
 ROW = 11  # bytes of one match: two points of 2 x uint16, flags uint8, score float16
+ROW_ON_GPU = 38  # bytes of one match in a fit, with the sampler's indices and errors
+# What torch reserves for a plain step, from its activations. This covers both measured steps in RESULTS.md.
+STEP_ON_GPU_MB, STEP_ON_GPU_FACTOR = 800, 2.0
 IN_TABLE, IN_CSV, IN_EXPORT = 17, 41, 22  # bytes per point and frame of tracks.npz, tracks.csv and other formats
 IN_DENSE, IN_DENSE_OF_MODEL = 2.5, 4.6  # compressed bytes per cell and frame; a model's have depths
 DENSE_PEAK_BYTES = 32  # of memory per cell and frame, while a model's dense tracks are made and saved
@@ -249,19 +252,22 @@ def _long_tracks_bytes(size: Size, preset: ModelPreset) -> float:
 
 
 def optimize(size: Size, preset: ModelPreset) -> Cost:
-    """All training steps of one model."""
+    """All training steps of one model. Its GPU memory is that of the plain step, to which any fit may fall back."""
     step, chosen = preset.model.step_cost(size), preset.optimize
+    step_on_gpu = STEP_ON_GPU_MB + STEP_ON_GPU_FACTOR * step.megabytes
     if preset.long_tracks:
         (steps, batch), tracks = preset.work(size.frames), _long_tracks_bytes(size, preset)
         size = _fitted(size, preset)
         more = batch / preset.model.batch * (0.3 if preset.model.has_rays else 1)  # few of its steps trace rays
         seconds = min(steps * more * (0.004 + step.seconds), chosen.max_seconds or math.inf)
-        memory = TORCH_MB + 200 + step.megabytes + 4 * tracks / 1e6 + 5 * size.frames * size.megapixels
+        data = 200 + 4 * tracks / 1e6 + 5 * size.frames * size.megapixels
         disk = preset.model.disk(size) + tracks + 300 * steps / chosen.log_every
-        return Cost(seconds, memory, single=0.2 * size.frames * size.megapixels, disk=disk)
+        memory, single = TORCH_MB + step.megabytes + data, 0.2 * size.frames * size.megapixels
+        return Cost(seconds, memory, single=single, disk=disk, gpu_megabytes=step_on_gpu + data)
     seconds = min(chosen.steps * (0.004 + step.seconds), chosen.max_seconds or math.inf)
-    memory = TORCH_MB + step.megabytes + 3 * table_bytes(size, preset) / 1e6
-    return Cost(seconds, memory, disk=preset.model.disk(size) + 300 * chosen.steps / chosen.log_every)
+    table, disk = table_bytes(size, preset) / 1e6, preset.model.disk(size) + 300 * chosen.steps / chosen.log_every
+    on_gpu = step_on_gpu + table * ROW_ON_GPU / ROW + 3 * size.frames * size.megapixels
+    return Cost(seconds, TORCH_MB + step.megabytes + 3 * table, disk=disk, gpu_megabytes=on_gpu)
 
 
 def compiled_fit(size: Size, preset: ModelPreset) -> float | None:

@@ -15,7 +15,16 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from everypoint.base.artifacts.runs import events
 from everypoint.errors import ResourceError, first_line
 from everypoint.pipeline.jobs import memory, slurm
-from everypoint.pipeline.jobs.devices import STAND_INS, VISIBLE, claim, claimable, driver_version, locked, present
+from everypoint.pipeline.jobs.devices import (
+    STAND_INS,
+    VISIBLE,
+    claim,
+    claimable,
+    driver_version,
+    is_shared,
+    locked,
+    present,
+)
 from everypoint.pipeline.jobs.gpu_requests import NEEDED_GPUS, requested_gpus
 
 if TYPE_CHECKING:
@@ -30,6 +39,8 @@ ON_THE_CPU = "so this runs on the CPU"  # in every warning of a fall-back; the d
 UNUSABLE = "torch cannot use the GPU of this job"
 NO_DEVICE = "there is no CUDA device"
 TRY_ANOTHER = "try another GPU, and show this message to the machine's administrators"
+BUSY = "busy or unavailable"  # in CUDA's message for a second process on a GPU in exclusive mode
+SHARE_LESS = "lower jobs.per_gpu, since other jobs of this run may have filled the GPU; exclusive mode needs 1"
 HARDWARE_ERROR = re.compile(  # CUDA's messages for a GPU that fails while it works
     r"CUDA(?: error:)? (?:uncorrectable \w+ error|unspecified launch failure|unknown error|.*busy or unavailable)"
 )
@@ -62,6 +73,11 @@ def is_fault_of_node(sentence: str) -> bool:
     if "built without CUDA" in sentence:
         return False
     return UNUSABLE in sentence or NO_DEVICE in sentence or bool(HARDWARE_ERROR.search(sentence))
+
+
+def is_crowded_out(sentence: str) -> bool:
+    """Whether a job that has failed beside others on its GPU may succeed on one of its own."""
+    return memory.GPU_SHORTAGE in sentence or SHARE_LESS in sentence or BUSY in sentence
 
 
 def prepare(device: str, threads: int = 1, *, network: bool = True) -> torch.device | str:
@@ -170,6 +186,8 @@ def _failure_on_gpu(device: str = "cuda") -> GpuFault | None:
         if memory.shortage(error, "") and not slurm.has_gpu():
             return None
         cause = first_line(error).rstrip(".")
+        if is_shared() and (memory.shortage(error, "") or BUSY in cause):
+            return GpuFault(cause, SHARE_LESS)
         if "no kernel image" not in cause:
             return GpuFault(cause, TRY_ANOTHER)
         cure = (

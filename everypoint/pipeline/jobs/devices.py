@@ -33,6 +33,7 @@ ALLOCATION = "SLURM_JOB_ID"  # a scheduler has given devices to this process, an
 RANK = "LOCAL_RANK"  # of several processes of one job: each knows its device
 CLAIMED = "EVERYPOINT_CLAIMED_GPUS"  # tells child processes that their parent holds the locks of these devices
 DRIVERS = "/dev/nvidiactl", "/dev/kfd", "/dev/dxg"  # of NVIDIA, AMD, and Windows underneath
+COMPILE_WORKERS, MAX_COMPILE_WORKERS = "TORCHINDUCTOR_COMPILE_THREADS", 32  # torch's variable, and its own limit
 WAIT = 0.5  # s between looks at devices that are all taken
 
 logger = logging.getLogger(__name__)
@@ -44,6 +45,13 @@ def share(jobs: int) -> None:
     """Let this many jobs have one GPU at once, where each alone does not fill it; for jobs of this process's claims."""
     global _sharers  # a fact of the process, as the locks are
     _sharers = max(1, jobs)
+    if _sharers > 1:  # they also share the cores, and each would start one compiler on every core
+        os.environ.setdefault(COMPILE_WORKERS, str(min(max(1, system.processors() // _sharers), MAX_COMPILE_WORKERS)))
+
+
+def is_shared() -> bool:
+    """Whether other jobs of this run may be using this job's GPU."""
+    return _sharers > 1
 
 
 def claim(count: int = 1) -> list[str]:

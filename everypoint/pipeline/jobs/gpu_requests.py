@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from typing import Any
 
 NEEDED_GPUS = "needed_gpus"  # a resource that marks our rules, and keeps their need even if a profile replaces `gpu`
+WHOLE_MPS = 100  # shares of MPS are percentages of one GPU, unless a site counts more
 GPU_GRES = re.compile(r"(?:gres[:/])?(?P<name>gpu|shard|mps)(?::(?!\d+$)(?P<model>[^:]+))?(?::(?P<count>\d+))?")
 GPU_OPTION = re.compile(
     r"(?<!\S)(?P<option>--gpus-per-(?:node|task|socket)[=\s]+|-G\s*|--tres-per-task[=\s]+gres[:/]gpu[:=])"
@@ -61,6 +62,16 @@ def in_site_form(resources: Mapping[str, Any]) -> dict[str, Any]:
         request |= {"gpu": count, "gpu_model": model}
     request |= {"gres": ",".join(gres), "slurm_extra": extra}
     return {name: value for name, value in request.items() if value or name not in ("gres", "slurm_extra", "gpu_model")}
+
+
+def with_shares_of(jobs: int, resources: Mapping[str, Any]) -> dict[str, Any]:
+    """The request for so many equal jobs on one GPU. Their shares of it add up; a whole GPU stays one."""
+    if not (entry := _gpu_entry(resources)) or entry["name"] == "gpu":
+        return dict(resources)
+    count = int(entry["count"] or 1)
+    most = max(count, WHOLE_MPS) if entry["name"] == "mps" else jobs * count
+    total = _joined(entry["name"], entry["model"], min(jobs * count, most))
+    return {**resources, "gres": ",".join(total if one == entry[0] else one for one in _entries(resources))}
 
 
 def gpu_arguments(job: Any) -> str:

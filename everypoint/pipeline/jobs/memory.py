@@ -17,7 +17,8 @@ from everypoint.errors import ResourceError
 
 _WORDS = re.compile(  # in errors of torch, CUDA's libraries and OpenCV
     r"out of memory|can't allocate memory|not enough memory|Insufficient memory"
-    r"|cudaErrorMemoryAllocation|CU(?:BLAS|SOLVER|SPARSE|DNN|FFT)_\w*?ALLOC(?:ATION)?_FAILED",
+    r"|cudaErrorMemoryAllocation|CU(?:BLAS|SOLVER|SPARSE|DNN|FFT)_\w*?ALLOC(?:ATION)?_FAILED"
+    r"|NVML_SUCCESS == .*CUDACachingAllocator",  # a shortage on MIG; see pytorch issue 112377
     re.IGNORECASE,
 )
 _ON_DEVICE = re.compile(r"\bcuda|\bcu(?:blas|solver|sparse|dnn|fft)_(?!\w*HOST_ALLOC)|\bHIP\b|\bGPU\b", re.IGNORECASE)

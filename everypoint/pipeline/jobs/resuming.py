@@ -30,13 +30,13 @@ def length_dependence(key: Key) -> str:
     if "matches" not in key.parts["inputs"] or options["model.kind"] not in ("field", "pixels", "cadex"):
         return "the schedules of its method stretch with its length"
     mines = options.get("model.sampler.hard_share") and options["model.sampler.mining"] != "error-maps"
-    has_plugins = any(path.startswith("optimize.extra_losses") and value for path, value in options.items())
+    has_plugins = any(options["optimize.extra_losses"].values()) or options["optimize.match_weights"]
     causes = {
         "model.losses.ramp_steps is not set": options["model.losses.ramp_steps"] is None,
         "optimize.decay is cosine": options["optimize.decay"] == "cosine",
         "model.sampler.mining is not error-maps": mines,
         "model.nvp.freeze_code is a share of the steps": options.get("model.nvp.freeze_code") is not None,
-        "its plug-ins can read the number of steps": has_plugins or options["optimize.match_weights"],
+        "its plug-ins can read the number of steps": has_plugins,
     }
     found = " and ".join(cause for cause, holds in causes.items() if holds)
     return found and f"its schedules stretch with its length ({found})"

@@ -40,6 +40,11 @@ class FigureName(NamedTuple):
         return f"{self.kind}-{self.subject}" if self.subject else self.kind
 
     @property
+    def is_chart(self) -> bool:
+        """Whether it plots numbers, which a CSV file then lists. The others are pictures of a video."""
+        return self.kind not in OF_VIDEOS
+
+    @property
     def caption(self) -> str:
         """What it shows."""
         return CAPTIONS[self.kind] + (f" ({self.subject})" if self.subject else "")
@@ -74,4 +79,4 @@ def picture_names(video: str, *, grid_beside_truth: bool, fits: bool) -> list[Fi
 
 def files_of(names: Collection[FigureName]) -> list[str]:
     """The paths of the figures' files within the experiment's folder."""
-    return [f"{name.stem}.{suffix}" for name in names for suffix in FORMATS]
+    return [f"{name.stem}.{suffix}" for name in names for suffix in FORMATS + ("csv",) * name.is_chart]

@@ -3,6 +3,7 @@
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from typing import Any
 
 import numpy as np
 from matplotlib.axes import Axes
@@ -12,7 +13,16 @@ from everypoint.applications.report import plots, seed_curves
 from everypoint.applications.report.charts import Series
 from everypoint.applications.report.data import VideoReport
 from everypoint.applications.report.experiment import Comparison
-from everypoint.applications.report.figures.style import LETTERS_PER_INCH, NoData, Style, scale_axis, shortened
+from everypoint.applications.report.figures.style import (
+    DIFFERENCE,
+    LETTERS_PER_INCH,
+    SPREAD,
+    Chart,
+    NoData,
+    Style,
+    scale_axis,
+    shortened,
+)
 
 MAX_PANELS = 9  # of held-out errors
 MAX_MARKERS = 8  # per curve
@@ -44,6 +54,7 @@ def convergence(videos: Sequence[VideoReport], style: Style, *, in_seconds: bool
     ends = [line.x[-1] for line in series]
     scale_axis(axes, "x", ends)  # logarithmic only if a short training would vanish beside a long one
     axes.set(xlabel="training time per video (seconds)" if in_seconds else "training steps", ylabel="AJ (%), strided")
+    figure.numbers = _numbers(series, axes.get_xlabel(), axes.get_ylabel())
     return figure
 
 
@@ -105,12 +116,25 @@ def _with_differences(series: Sequence[Series], style: Style, x_label: str, y_la
     _powers_of_two(lower)
     upper.set_ylabel(y_label)
     lower.set_xlabel(x_label)
+    figure.numbers = _numbers(series, x_label, y_label, baseline if others else None)
     return figure
 
 
 def _difference(line: Series, baseline: Series) -> Series:
     below = np.interp(line.x, baseline.x, np.array(baseline.y, float), left=np.nan, right=np.nan)
     return replace(line, y=(np.array(line.y, float) - below).tolist())
+
+
+def _numbers(
+    series: Sequence[Series], x_label: str, y_label: str, baseline: Series | None = None
+) -> list[dict[str, Any]]:
+    """One row per point of the curves, with the labels of the axes as the names of its columns."""
+    rows = []
+    for line in series:
+        columns = {x_label: line.x, y_label: line.y, SPREAD: line.spread or [None] * len(line.x)}
+        columns |= {DIFFERENCE: _difference(line, baseline).y} if baseline else {}
+        rows += [{"method": line.name} | {name: of[k] for name, of in columns.items()} for k in range(len(line.x))]
+    return rows
 
 
 def _panels(
@@ -128,10 +152,12 @@ def _panels(
         drawn.append((axes, series))
     figure.supxlabel(x_label, fontsize="medium")
     figure.supylabel(y_label, fontsize="medium")
+    labels = x_label.partition("\n")[0], y_label
+    figure.numbers = [{"panel": title} | row for title, series in panels.items() for row in _numbers(series, *labels)]
     return figure, drawn
 
 
-def _figure(style: Style, height: float, series: Sequence[Series]) -> Figure:
+def _figure(style: Style, height: float, series: Sequence[Series]) -> Chart:
     methods = sorted({line.name for line in series}, key=style.slots.__getitem__)
     return style.figure(height, {method: style.line(method) for method in methods})
 

@@ -11,7 +11,7 @@ from matplotlib.figure import Figure
 
 from everypoint.applications.report.data import finite
 from everypoint.applications.report.experiment import METRICS, Comparison, Row
-from everypoint.applications.report.figures.style import NoData, Style, printable, scale_axis, shortened
+from everypoint.applications.report.figures.style import SPREAD, NoData, Style, printable, scale_axis, shortened
 from everypoint.applications.report.scores import over_seeds
 
 ROW_INCHES = 0.19
@@ -40,6 +40,7 @@ def by_method(table: Comparison, style: Style) -> Figure:
     values.spines["right"].set_visible(False)
     for side in (axes, values):
         side.tick_params("y", length=0)
+    figure.numbers = [_numbers(table, row) | {"published in": row.source} for row in rows]
     return figure
 
 
@@ -55,6 +56,7 @@ def against_runtime(table: Comparison, style: Style) -> Figure:
         axes.errorbar(seconds, mean, yerr=spread, **ERROR_BARS, **style.marker(row.name))
     scale_axis(axes, "x", [seconds for _, seconds in timed])
     axes.set(xlabel="time per video (s)", ylabel=_label(table), xmargin=0.1, ymargin=0.12)
+    figure.numbers = [_numbers(table, row) | {axes.get_xlabel(): seconds} for row, seconds in timed]
     return figure
 
 
@@ -89,7 +91,17 @@ def by_video(table: Comparison, style: Style) -> Figure:
         all_axes[0].set_yticks(range(1, len(videos) + 1), [shortened(videos[k].name, 18) for k in order])
     else:
         all_axes[0].set_ylabel("videos, from the best to the worst")
+    figure.numbers = [
+        {"video": videos[k].name, "method": method} | {label: shown[m, k] for label, shown in panels.items()}
+        for k in order
+        for m, method in enumerate(methods)
+    ]
     return figure
+
+
+def _numbers(table: Comparison, row: Row) -> dict[str, Any]:
+    mean, spread = _percent(table, row)
+    return {"method": row.name, _label(table): mean, SPREAD: spread}
 
 
 def _published_name(row: Row) -> str:

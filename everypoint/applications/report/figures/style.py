@@ -48,11 +48,18 @@ MARKERS = "osD^vph<>"
 DASHES = (4, 2.5), (1, 1.5), (6, 2, 1, 2), (2.5, 2.5), (8, 4)  # of all methods but the first
 LETTERS_PER_INCH = 17
 LEGEND_ROW_INCHES, LEGEND_HANDLE_LETTERS = 0.135, 7
+SPREAD, DIFFERENCE = "standard deviation over seeds", "difference from the baseline"  # columns of a chart's numbers
 LOG_RATIO = 8  # an axis is logarithmic if its values span a larger factor
 
 
 class NoData(Exception):  # noqa: N818 - a state of the results, and no error
     """A declared figure has nothing to show. Its file then shows this message."""
+
+
+class Chart(Figure):
+    """A figure with the numbers that it plots: one row per point, by the names of the columns."""
+
+    numbers: Sequence[Mapping[str, Any]] = ()
 
 
 @dataclass(frozen=True)
@@ -96,15 +103,15 @@ class Style:
     def _between(self, method: str, first: float, last: float) -> float:
         return first + (last - first) * self.slots[method] / max(1, len(self.slots) - 1)
 
-    def figure(self, height: float, legend: Mapping[str, Mapping[str, Any]] | None = None) -> Figure:
+    def figure(self, height: float, legend: Mapping[str, Mapping[str, Any]] | None = None) -> Chart:
         """A figure with this height in inches, below a ``legend`` that gives each method's arguments of ``plot``."""
         if not legend:
-            return Figure((self.width, height), layout="constrained")
+            return Chart((self.width, height), layout="constrained")
         letters = round(self.width * LETTERS_PER_INCH)
         names = [textwrap.fill(self.name(method), letters - LEGEND_HANDLE_LETTERS) for method in legend]
         columns = max(1, letters // (max(map(len, names)) + LEGEND_HANDLE_LETTERS))
         rows = math.ceil(len(names) / columns) + sum(name.count("\n") for name in names)
-        figure = Figure((self.width, height + LEGEND_ROW_INCHES * rows), layout="constrained")
+        figure = Chart((self.width, height + LEGEND_ROW_INCHES * rows), layout="constrained")
         handles = [Line2D([], [], **arguments) for arguments in legend.values()]
         figure.legend(handles, names, loc="outside upper center", ncols=columns)
         return figure

@@ -1,12 +1,16 @@
 """Draw each figure of an experiment, and write its files."""
 
 import contextlib
+import csv
 import functools
+import io
 import logging
+import math
 import textwrap
 import warnings
 from collections.abc import Sequence
 from pathlib import Path
+from typing import Any
 
 import matplotlib
 from matplotlib.figure import Figure
@@ -15,8 +19,9 @@ from everypoint.applications.report.data import VideoReport
 from everypoint.applications.report.experiment import Comparison, Experiment
 from everypoint.applications.report.figures import curves, pictures, scores
 from everypoint.applications.report.figures.catalogue import FORMATS, OF_VIDEOS, FigureName, chart_names, files_of
-from everypoint.applications.report.figures.style import LETTERS_PER_INCH, RC, NoData, Style, printable
+from everypoint.applications.report.figures.style import LETTERS_PER_INCH, RC, Chart, NoData, Style, printable
 from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.stored_tracks import spreadsheet_safe
 from everypoint.data.video.datasets.registry import READERS
 from everypoint.errors import EverypointError
 from everypoint.evaluate import joints
@@ -40,7 +45,7 @@ OF_VIDEO = {
 def write_figures(
     folder: Path, videos: Sequence[VideoReport], tables: Sequence[Comparison], experiment: Experiment
 ) -> None:
-    """Write each figure of the experiment in both formats. One without data shows why it has none.
+    """Write each figure of the experiment in both formats, and a chart's numbers as CSV. One without data shows why.
 
     Figures that only an earlier experiment in this folder had are deleted. The user's own files stay.
     """
@@ -57,6 +62,8 @@ def write_figures(
                 save = functools.partial(figure.savefig, format=suffix, metadata=WITHOUT_DATE[suffix])
                 atomic.write_with(folder / f"{name.stem}.{suffix}", save)
                 figure.set_layout_engine("none")  # the layout takes half of the time, and need not be repeated
+            if name.is_chart:
+                atomic.write_bytes(folder / f"{name.stem}.csv", _csv(figure).encode("utf-8", "replace"))
     _delete_others(folder, experiment.figure_names)
 
 
@@ -71,6 +78,20 @@ def draw(name: FigureName, videos: Sequence[VideoReport], tables: Sequence[Compa
     if name.kind == "convergence":
         return curves.convergence(tables[0].videos, style, in_seconds=name.subject == "seconds")
     return {"training": curves.training, "filter": curves.rejected}[name.kind](tables[0].videos, style)
+
+
+def _csv(figure: Figure) -> str:
+    """The numbers of a chart; empty for a notice. Missing values are empty cells."""
+    rows, text = figure.numbers if isinstance(figure, Chart) else (), io.StringIO()
+    if rows:
+        csv.writer(text, lineterminator="\n").writerows([rows[0].keys(), *(map(_cell, row.values()) for row in rows)])
+    return text.getvalue()
+
+
+def _cell(value: Any) -> str:
+    if isinstance(value, str):
+        return spreadsheet_safe(value)
+    return "" if value is None or not math.isfinite(value) else f"{value:.10g}"
 
 
 def _notice(text: str, style: Style) -> Figure:

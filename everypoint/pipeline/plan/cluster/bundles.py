@@ -8,6 +8,7 @@ a retry gets a GPU of its own.
 import copy
 import functools
 import itertools
+import logging
 import os
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -17,8 +18,8 @@ from typing import Any
 from snakemake.jobs import GroupJob
 
 from everypoint.base.artifacts.runs.result import final_failure_path, record_path
-from everypoint.pipeline.jobs.gpu_requests import requested_gpus
-from everypoint.pipeline.jobs.memory import GPU_SHORTAGE
+from everypoint.pipeline.jobs.device import BUSY, is_crowded_out
+from everypoint.pipeline.jobs.gpu_requests import requested_gpus, with_shares_of
 from everypoint.pipeline.plan.cluster.partitions import Partitions, partitions_of_run
 from everypoint.pipeline.plan.cluster.plugin import PLUG_IN
 from everypoint.pipeline.plan.cluster.requests import within_time_limit
@@ -31,10 +32,12 @@ SUMMED = ("_cores", "cpus_per_task", "cpus_per_gpu", "mem_mb", "mem_mib", "runti
 
 type Kind = tuple[str, str]  # a rule and a preset
 
+logger = logging.getLogger(__name__)
+
 
 def bundle_request(members: Sequence[Mapping[str, Any]], partitions: Partitions | None) -> dict[str, Any]:
-    """The resources of a bundle: one member's GPU and site settings, and the cores, memory and time of all."""
-    request = {name: value for name, value in members[0].items() if name != "mem"}
+    """The resources of a bundle: one member's GPU and site settings, and the shares, cores, memory and time of all."""
+    request = with_shares_of(len(members), {name: value for name, value in members[0].items() if name != "mem"})
     for name in SUMMED:
         if isinstance(request.get(name), int) and request[name] > 0:
             request[name] = sum(member[name] for member in members)
@@ -132,13 +135,18 @@ class Bundler:
         if not isinstance(job_info.job, Bundle):
             self._fail(job_info, msg, **options)
             return
+        refused = [BUSY in recorded_cause(Path(member.log[0])) for member in job_info.job]
+        if any(refused) and not all(refused) and self._size > 1:
+            logger.warning("A GPU accepts only one process, so further jobs get one each. Set jobs.per_gpu to 1.")
+            self._size = 1
         for info in _of_members(job_info):
             log = Path(info.job.log[0])
             if all(map(os.path.exists, info.job.output)) and not record_path(log).exists():
                 self._succeed(info)
                 continue
-            if GPU_SHORTAGE in recorded_cause(log):  # it may fit on a GPU of its own
+            if is_crowded_out(recorded_cause(log)):  # its retry gets a GPU of its own
                 final_failure_path(log).unlink(missing_ok=True)
+                info.is_crowded_out = True  # so the node is not to blame
             self._fail(info, msg, **options)
 
 

@@ -41,11 +41,14 @@ class RetryPolicy:
         self._settings, self._partitions = scheduler.workflow.resource_settings, partitions_of_run()
         self._handle_error, self._report_error = scheduler._handle_error, scheduler._executor.report_job_error
         self._reports: dict[Any, tuple[str, list[str]]] = {}  # by failed job: the executor's message and SLURM's log
+        self._crowded_out: set[Any] = set()  # members of bundles, for whose failure their node is not to blame
         self._session: Any = getattr(scheduler._executor, "session", None)  # only that for SLURM has one
         scheduler._handle_error, scheduler._executor.report_job_error = self._handle, self._report
 
     def _report(self, job_info: Any, msg: str | None = None, **options: Any) -> None:
         self._reports[job_info.job] = msg or "", list(filter(None, options.get("aux_logs", ())))
+        if getattr(job_info, "is_crowded_out", False):
+            self._crowded_out.add(job_info.job)
         self._report_error(job_info, msg, **options)
 
     def _handle(self, job: Any, **options: Any) -> None:
@@ -65,7 +68,9 @@ class RetryPolicy:
             marker.unlink()
         message, slurm_logs = self._reports.pop(job, ("", []))
         refusal = self._session and self._session.state.refusals.get(job)
-        gpu_faults = [log for log in logs if self._session and is_fault_of_node(recorded_cause(log))]
+        may_blame_node = self._session and job not in self._crowded_out
+        self._crowded_out.discard(job)
+        gpu_faults = [log for log in logs if may_blame_node and is_fault_of_node(recorded_cause(log))]
         for log in gpu_faults:
             self._avoid_node(log)
         is_final = final_markers and not gpu_faults  # the job cannot know that there are other nodes

@@ -11,9 +11,12 @@ from pathlib import Path
 import pytest
 
 from everypoint.__main__ import main
+from everypoint.base.artifacts.checkpoint import Checkpoints
 from everypoint.base.artifacts.runs import fit_link
 from everypoint.base.artifacts.runs.heartbeat import RUN_LOCK, SILENCE, lock_path
+from everypoint.base.artifacts.runs.key import Key
 from everypoint.base.artifacts.runs.result import record_path
+from everypoint.base.artifacts.runs.stopped_fits import KEY_RECORD
 from everypoint.base.host.progress import Progress
 from everypoint.interfaces.commands.run.job_states import JobState
 from everypoint.interfaces.commands.run.status import status
@@ -138,7 +141,7 @@ def test_a_missing_folder_gets_a_sentence(tmp_path, monkeypatch, capsys):
 
 
 @pytest.mark.skipif(os.name == "nt", reason="links need a privilege")
-def test_the_link_of_a_fit_replaces_nothing_and_does_not_outlast_its_job(tmp_path, caplog):
+def test_the_link_of_a_fit_replaces_nothing_and_outlasts_its_job_only_with_a_checkpoint(tmp_path, caplog):
     (folder := tmp_path / "clip/optimize/cadex" / f".{'0' * 20}").mkdir(parents=True)
     link = folder.with_name("in-progress")
     link.symlink_to("of a killed fit")
@@ -150,6 +153,11 @@ def test_the_link_of_a_fit_replaces_nothing_and_does_not_outlast_its_job(tmp_pat
     assert not link.is_symlink()
     link.symlink_to(folder.name)
     job(tmp_path, FIT, age=SILENCE + 1)
+    (checkpoints := Checkpoints(folder / "checkpoints", "f")).save(1500, {})
+    Key("f", options={"optimize.steps": 22_000}).save(checkpoints.folder / KEY_RECORD)
+    fit_link.remove_stale_links(tmp_path)
+    assert f"clip, cadex: step 1,500 of 22,000 in {link}" in status(tmp_path)
+    checkpoints.clear()
     fit_link.remove_stale_links(tmp_path)
     assert not link.is_symlink()
     link.write_text("the user's")

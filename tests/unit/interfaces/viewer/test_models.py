@@ -11,11 +11,14 @@ from playwright.sync_api import expect
 from starlette.testclient import TestClient
 
 from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.checkpoint import Checkpoints
+from everypoint.base.artifacts.runs.key import Key
+from everypoint.base.artifacts.runs.stopped_fits import KEY_RECORD
 from everypoint.config.presets import load_preset
 from everypoint.interfaces.viewer.server import make_server
 from everypoint.interfaces.viewer.tracking import improving
 from everypoint.interfaces.viewer.videos import find_videos
-from everypoint.motion.files import save_model
+from everypoint.motion.files import AS_MODEL, save_model
 from everypoint.motion.lattice.model import LEVELS
 from tests.browser import until
 from tests.unit.interfaces.viewer import made, test_page
@@ -75,6 +78,41 @@ def test_one_point_and_dense_get_the_answer_of_each_method(results):
     assert (down[1, 20], down[18, 2]) == (False, True)
     assert (right[18, 2], right[18, 20]) == (False, True)
     assert "has no model of quick" in client.get("0/dense/0?model=quick").json()["error"]
+
+
+@pytest.fixture
+def stopped(results):
+    """The model is the checkpoint of an unfinished fit, which has no tracks."""
+    shutil.rmtree(results / "clip/tracks/cadex-fast")
+    model = results / "clip/optimize/cadex-fast/model.pt"
+    folder = model.with_name(f".{'0' * 20}") / "checkpoints"
+    Checkpoints(folder, "f").save(150, {AS_MODEL: torch.load(model, weights_only=True)})
+    Key("f", options={"optimize.steps": 300}).save(folder / KEY_RECORD)
+    model.unlink()
+    return results
+
+
+def test_an_unfinished_fit_tracks_the_labelled_points_and_gives_code_that_fits_nothing(stopped):
+    queries = {"queries": np.float32([[0, 10, 20]]), "query_ids": np.array(["a"]), "query_sets": np.array(["csv"])}
+    atomic.save_npz(stopped / "clip/queries/queries.npz", **queries)
+    client = TestClient(make_server(find_videos(stopped), "t", open_video=made.open_here), "http://localhost/t/videos/")
+    table = client.post("0/export", json={"kind": "csv", "preset": "cadex-fast", "points": []}).text
+    assert re.search(r"\b10\.0+,31\.0+\b", table)
+    point = {"id": "a", "places": [{"t": 0, "x": 10, "y": 20, "visible": True}], "source": ["cadex-fast", "a"]}
+    assert re.search(r"checkpoint='.*cadex-fast", client.post("0/python", json={"points": [point]}).text)
+
+
+@pytest.mark.slow
+def test_an_unfinished_fit_has_a_panel(window, stopped):
+    with page_of(window[0].context.browser, stopped) as page:
+        expect(page.locator("body")).to_contain_text("The fit of cadex-fast is unfinished, at step 150 of 300.")
+        with page.expect_response("**/results/cadex-fast/depth/0.png"):
+            page.keyboard.press("p")
+        page.locator("#presets button", has_text="quick").click()
+        expect(page.locator("#panels canvas")).to_have_count(1)
+        page.mouse.click(*at(page, 50.5, 8.5))
+        page.keyboard.press("End")
+        expect_place(page, "point-1", 50.5, 19.5)
 
 
 @pytest.mark.slow

@@ -67,6 +67,23 @@ def test_a_card_without_bfloat16_compiles_in_float32(capability, compile_by, mon
     assert (type(chosen).__name__, chosen.arithmetic) == ("Cuda", "float32")
 
 
+def test_16_bit_products_are_summed_in_float32_in_the_check_and_in_both_passes_of_a_step(compile_by):
+    products, seen = torch.backends.cuda.matmul, []
+
+    def note(*_):
+        seen.append(products.allow_fp16_reduced_precision_reduction or products.allow_bf16_reduced_precision_reduction)
+
+    compile_by(lambda *given: (note(), faithful(*given))[1])
+    backend = choice.choose(OptimizeOptions(steps=LONG_FIT_STEPS), CUDA, trial())
+    assert seen == [False] * 2
+    made = trainer_of("cadex")
+    made.backend.running = backend.running
+    made.model.depth.map.register_hook(note)
+    made.step(0)
+    note()
+    assert seen[2:] == [False, True]
+
+
 def test_the_compiled_step_has_no_embedding_bag(compile_by, monkeypatch):
     compile_by(faithful)
     draw = torch.Generator().manual_seed(0)

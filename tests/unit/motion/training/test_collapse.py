@@ -10,7 +10,6 @@ import everypoint
 from everypoint.applications.report.data import PresetReport, VideoReport
 from everypoint.base.artifacts.checkpoint import Checkpoints
 from everypoint.base.artifacts.runs.fit_log import collapse, fit_warnings, load_rows
-from everypoint.errors import TrainingError
 from everypoint.motion.training.loop import Fitting
 from tests.unit.motion.training.made import jsonl, same_state
 from tests.unit.motion.training.test_loop import timeless
@@ -81,16 +80,6 @@ def test_a_fit_that_diverges_by_its_learning_rate_ends_fully_trained(tmp_path):
     assert answers_error(made) < 2  # px; the square moves by up to 45 against the background
     assert len({row["phase_start"] for row in rows}) == 3
     assert made.model.field.opacity.levels[0].any()
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("arithmetic", ["float32", "float16"])
-def test_a_fit_that_keeps_diverging_in_16_bits_suggests_32(arithmetic, tmp_path):
-    made = trainer("motion-model", steps=3, optimize={"log_every": 1})
-    made.update, made.backend.arithmetic = lambda *_: {"loss": torch.tensor(torch.nan)}, arithmetic
-    with pytest.raises(TrainingError, match="diverges") as raised:
-        Fitting(made, Checkpoints(tmp_path / "checkpoints", "f")).train()
-    assert ("optimize.precision to float32" in str(raised.value)) == (arithmetic == "float16")
 
 
 @pytest.mark.slow

@@ -23,6 +23,13 @@ TORCH = (
 )
 
 
+def test_the_assertion_of_torch_on_mig_is_a_shortage():
+    where = '"../c10/cuda/CUDACachingAllocator.cpp":830, please report a bug to PyTorch. '  # pytorch issue 112377
+    error = shortage(RuntimeError(f"NVML_SUCCESS == r INTERNAL ASSERT FAILED at {where}"), "optimize")
+    assert error.what == "not enough GPU memory for optimize"
+    assert shortage(RuntimeError(f"block != nullptr INTERNAL ASSERT FAILED at {where}"), "optimize") is None
+
+
 def raised(function, *arguments) -> Exception:
     with pytest.raises(Exception) as caught:
         function(*arguments)

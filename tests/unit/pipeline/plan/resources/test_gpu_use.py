@@ -4,8 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from everypoint.config.cost import CUDA_CONTEXT_MB, TORCH_MB, Cost
-from everypoint.pipeline.jobs import devices
+from everypoint.config.cost import CUDA_CONTEXT_MB, TORCH_MB, Cost, Size
+from everypoint.config.presets import load_preset
+from everypoint.pipeline.jobs import costs, devices
 from everypoint.pipeline.plan.make import make_plan
 from everypoint.pipeline.plan.resources.estimate import estimate, jobs_of
 from everypoint.pipeline.plan.resources.gpu_use import Timing, gpu_lines, lines_by_method
@@ -84,6 +85,13 @@ def test_hours_and_memory_are_listed_by_method():
     assert first.split() == ["optimize", "cadex", "2", "2", "GB"]
     assert second.split() == ["flow", "raft", "0.5", "5", "GB"]
     assert shared.endswith("optimize cadex then needs up to 6 GB of it")
+
+
+@pytest.mark.parametrize(("preset", "measured_gib"), [("omnimotion", 15.3), ("cadex", 2.6)])  # see RESULTS.md
+def test_the_planned_gpu_memory_covers_the_plain_step_and_the_table(preset, measured_gib):
+    size, options = Size(80, 256, 256), load_preset(preset)
+    needed = measured_gib * 2**30 + 38 * costs.table_bytes(size, options) / costs.ROW
+    assert needed < 1e6 * costs.optimize(size, options).gpu_megabytes < 1.1 * needed
 
 
 def test_declared_gpu_memory_replaces_the_guess():
