@@ -42,12 +42,17 @@ def save_model(path: str | os.PathLike[str], model: VideoModel | WindowedModel) 
         inference = None if model.inference == model.window(0).inference else model.inference
         copy_windows(model.path, path, {"inference": inference, "warnings": model.warnings}, _window_without_luma)
         return
-    content = model_content(model)
+    content = _content_of(model)
     atomic.write_with(path, lambda file: torch.save(content, file))
 
 
-def model_content(model: VideoModel) -> dict[str, Any]:
-    """What the file of a model contains. A checkpoint has it as its entry ``AS_MODEL``."""
+def checkpoint_entries(model: VideoModel) -> dict[str, Any]:
+    """What a checkpoint must contain so that :func:`read_model` gives this model."""
+    return {AS_MODEL: _content_of(model)}
+
+
+def _content_of(model: VideoModel) -> dict[str, Any]:
+    """What the file of a model contains."""
     content: dict[str, Any] = {
         "schema_version": SCHEMA_VERSION,
         "frames": model.frames,

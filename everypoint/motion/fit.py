@@ -24,7 +24,7 @@ from everypoint.config.trackers import ModelPreset
 from everypoint.correspondences.features.stored import load_features
 from everypoint.data.video.views import enlarged
 from everypoint.errors import ArtifactError, InputError
-from everypoint.motion.files import check_reloading, read_model, save_model
+from everypoint.motion.files import check_reloading, checkpoint_entries, read_model, save_model
 from everypoint.motion.model import covers
 from everypoint.motion.training.loop import Fitting
 from everypoint.motion.training.pictures import Pictures
@@ -85,7 +85,8 @@ def optimize(inputs: FitInputs, setup: Setup, folder: Path, *, name: str = "", k
             _start_from(inputs.start, trainer, meta)
         every = preset.optimize.score_every
         snapshots = Snapshots(folder, every, inputs.annotations) if every else None
-        fitting = Fitting(trainer, checkpoints, Pictures(images, preset.optimize.pictures), snapshots)
+        pictures = Pictures(images, preset.optimize.pictures)
+        fitting = Fitting(trainer, checkpoints, pictures, snapshots, checkpoint_entries)
         try:
             fitting.train()
         finally:

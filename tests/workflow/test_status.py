@@ -25,7 +25,7 @@ def shown(workflow):
     return re.sub(" +", " ", status(workflow.results, everything=True))
 
 
-def watch_and_stop(workflow, link):
+def watch_and_stop(workflow, link, *, job_first=False):
     """The status once a fit shows its snapshots and its curve. Ctrl-C then stops the run."""
     driver = subprocess.Popen(  # a real interpreter, since Ctrl-C would not reach a fork
         [sys.executable, "-m", "snakemake", *workflow.arguments()],
@@ -38,9 +38,14 @@ def watch_and_stop(workflow, link):
             assert driver.poll() is None, workflow.logs()
             time.sleep(0.1)
         assert load_rows(link / "train.jsonl")[0]["step"] == 5
-        return shown(workflow)
+        text = shown(workflow)
+        if job_first:  # as at a time limit, after which Snakemake would delete the job's outputs
+            os.kill(int(re.search(r"optimize .* process (\d+)", text)[1]), signal.SIGTERM)
+            driver.wait()
+        return text
     finally:
-        os.killpg(driver.pid, signal.SIGINT)
+        if driver.poll() is None:
+            os.killpg(driver.pid, signal.SIGINT)
         driver.wait()
 
 
@@ -58,7 +63,7 @@ def test_a_finished_a_running_and_an_interrupted_run(workspace):
     overrides = copy.deepcopy(TINY["overrides"])
     overrides["motion-model"]["optimize"] |= ENDLESS
     workflow.configure(methods=["motion-model"], overrides=overrides)
-    text = watch_and_stop(workflow, link := path.with_name("in-progress"))
+    text = watch_and_stop(workflow, link := path.with_name("in-progress"), job_first=True)
     assert text.startswith("A run is using")
     assert re.search(r"clip optimize motion-model \d+ of 1,000,000 steps [\d.]+ px [\d.]+ \d+ (h|min) .* process", text)
     assert f"Curves and snapshots: {link}" in text
@@ -86,7 +91,7 @@ def test_the_windows_of_a_long_video(workspace):
     text = watch_and_stop(workflow, link := workflow.results / "clip/optimize/motion-model/in-progress-2of2")
     assert re.search(r"clip window motion-model 2 of 2 \d+ of 1,000,000 steps [\d.]+ px", text)
     assert str(link) in text
-    assert everypoint.load_model(link).frames == 8
+    assert len(everypoint.load_model(link).track([[0, 5, 5]]).xy) == 8
 
 
 def test_jobs_that_appear_after_a_checkpoint(workspace):

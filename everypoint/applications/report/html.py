@@ -24,7 +24,7 @@ from everypoint.applications.report.experiment import Comparison, Experiment, co
 from everypoint.applications.report.experiment_files import TABLES, write_experiment
 from everypoint.applications.report.experiment_tables import FILES as TABLE_FILES
 from everypoint.applications.report.experiment_tables import score_lines, text_table
-from everypoint.applications.report.figures.catalogue import FORMATS, OF_VIDEOS
+from everypoint.applications.report.figures.catalogue import OF_VIDEOS
 from everypoint.applications.report.player import Player, plan_players
 from everypoint.applications.report.published import dataset_tables
 from everypoint.applications.report.scene import GEOMETRY_FILES
@@ -163,7 +163,7 @@ def _experiment_files(folder: Path, experiment: Experiment, page: Path) -> dict[
     """The links to an experiment's tables, and its figures as they are in their files: charts, and pictures."""
     figures: dict[str, list[dict[str, Any]]] = {"charts": [], "pictures": []}
     for name in experiment.figure_names:
-        links = {suffix: relative_link(folder / f"{name.stem}.{suffix}", page) for suffix in FORMATS}
+        links = {suffix: relative_link(folder / f"{name.stem}.{suffix}", page) for suffix in name.suffixes}
         image = base64.b64encode((folder / f"{name.stem}.svg").read_bytes()).decode()
         group = figures["pictures" if name.kind in OF_VIDEOS else "charts"]
         group.append({"caption": name.caption, "links": links, "image": image})

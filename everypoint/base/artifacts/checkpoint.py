@@ -14,6 +14,7 @@ from typing import Any
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import sha256_of
 from everypoint.base.artifacts.read_errors import is_damage, retried
+from everypoint.base.artifacts.runs.key import KEY_FILE
 from everypoint.errors import ArtifactError
 
 logger = logging.getLogger(__name__)
@@ -85,9 +86,9 @@ class Checkpoints:
                     atomic.write_json(note, content | {"fingerprint": self.fingerprint})
 
     def clear(self) -> None:
-        """Remove all checkpoints, after the run has finished."""
+        """Remove all checkpoints and their key file, after the run has finished."""
         if self.folder.exists():
-            for path in self.folder.glob("*checkpoint-*"):
+            for path in (*self.folder.glob("*checkpoint-*"), self.folder / KEY_FILE):
                 path.unlink(missing_ok=True)
             if not any(self.folder.iterdir()):
                 self.folder.rmdir()

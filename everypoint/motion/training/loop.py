@@ -3,6 +3,7 @@
 import logging
 import math
 import time
+from collections.abc import Callable
 from typing import Any, override
 
 import torch
@@ -14,7 +15,6 @@ from everypoint.base.artifacts.runs.fit_log import EXTRA_LOSS, RETRIES, Health, 
 from everypoint.base.host.progress import Progress
 from everypoint.base.networks.training import Loop
 from everypoint.errors import TrainingError
-from everypoint.motion.files import AS_MODEL, model_content
 from everypoint.motion.model import VideoModel
 from everypoint.motion.training.clock import TrainingClock
 from everypoint.motion.training.pictures import Pictures
@@ -44,7 +44,7 @@ class Fitting(Loop):
     learning rates. If float16 may have overflowed, it first resumes in float32, at the same rates.
     Good states are those of log rows, so the result does not depend on when checkpoints were due.
 
-    Each checkpoint is also the file of a model, whose warnings tell that it is unfinished.
+    With the entries that ``as_model`` gives, each checkpoint is also the file of an unfinished model.
     """
 
     rate_option = "optimize.learning_rate"
@@ -55,9 +55,10 @@ class Fitting(Loop):
         checkpoints: Checkpoints,
         pictures: Pictures | None = None,
         snapshots: Snapshots | None = None,
+        as_model: Callable[[VideoModel], dict[str, Any]] = lambda _: {},
     ) -> None:
         super().__init__(trainer, checkpoints)
-        self._pictures, self._snapshots = pictures, snapshots
+        self._pictures, self._snapshots, self._as_model = pictures, snapshots, as_model
         self._pictured_step, self._curve_written = 0, -math.inf
         self._clock = TrainingClock()  # it also counts the steps that a collapse has cost
         if names := trainer.plugins.in_step:
@@ -87,7 +88,7 @@ class Fitting(Loop):
             what = f"the training diverges after step {step}, even with 1/{2**self._retries} of the learning rates"
             raise TrainingError(what, str(collapse), f"lower {self.rate_option}")
         self.trainer.load_state(self._good)
-        self.checkpoints.save(step, self._good | remedy | self._as_model(step))
+        self.checkpoints.save(step, self._good | remedy | self._unfinished_model(step))
 
     def described_model(self) -> VideoModel:
         """The model as it is now, with all that its file tells about its fit."""
@@ -97,10 +98,11 @@ class Fitting(Loop):
         model.loss_state = self.trainer.plugins.parameters.values()
         return model
 
-    def _as_model(self, step: int) -> dict[str, Any]:
-        """The entry by which the checkpoint after ``step`` steps can be loaded as a model."""
-        unfinished = f"the fit is unfinished: this is its state after step {step:,} of {self.options.steps:,}"
-        return {AS_MODEL: model_content(self.described_model()) | {"warnings": [unfinished]}}
+    def _unfinished_model(self, step: int) -> dict[str, Any]:
+        """The entries by which the checkpoint after ``step`` steps can be loaded as a model."""
+        model = self.described_model()
+        model.warnings = [f"the fit is unfinished: this is its state after step {step:,} of {self.options.steps:,}"]
+        return self._as_model(model)
 
     @override
     def require_finite(self, finite: bool, step: int) -> None:
@@ -141,7 +143,7 @@ class Fitting(Loop):
     @override
     def state(self) -> dict[str, Any]:
         self.require_finite(all(map(math.isfinite, self._sums.values())), self._progress.done)
-        return self._own_state() | {"last_good": self._good} | self._as_model(self._progress.done)
+        return self._own_state() | {"last_good": self._good} | self._unfinished_model(self._progress.done)
 
     def _own_state(self) -> dict[str, Any]:
         baselines = {"phase_loss": self._first_loss_of_phase, "first_error": self._error_baseline}

@@ -10,9 +10,8 @@ from typing import Any
 
 from everypoint.base.artifacts.checkpoint import Checkpoints
 from everypoint.base.artifacts.runs.fit_log import SNAPSHOTS
-from everypoint.base.artifacts.runs.key import UNFINISHED, Key, files_in
-from everypoint.base.artifacts.runs.set_aside import remove
-from everypoint.base.artifacts.runs.stopped_fits import CHECKPOINTS, KEY_RECORD, StoppedFit, stopped_fits
+from everypoint.base.artifacts.runs.key import KEY_FILE, UNFINISHED, Key, files_in
+from everypoint.base.artifacts.runs.stopped_fits import CHECKPOINTS, StoppedFit, stopped_fits
 from everypoint.base.artifacts.runs.store import Store
 from everypoint.base.host import system
 
@@ -94,14 +93,20 @@ def _can_become(fit: StoppedFit, key: Key, preset: str) -> bool:
 def take_over(result: Path, key: Key, store: Store) -> None:
     """Move the work of a stopped fit to the job that continues it. That job holds the store's lock of ``key``."""
     work = work_folder(result, key)
-    if (fit := Predecessors().of(result, key)) and fit.work != work:
+    if (fit := Predecessors().of(result, key)) and fit.work != work and _make_room(work):
         with store.locked(key.parts["stage"], fit.key.digest, wait=False) as is_free:
             if is_free or fit.key.digest == key.digest:
                 logger.info("continuing the stopped fit in %s", fit.folder)
                 _move(fit, work)
     if fit := StoppedFit.load(work):
         Checkpoints(work, key.digest).adopt(fit.key.digest)
-    key.save(work / KEY_RECORD)  # last, so that the next try repeats what a kill has cut short
+    key.save(work / KEY_FILE)  # last, so that the next try repeats what a kill has cut short
+
+
+def _make_room(work: Path) -> bool:
+    """Clear what a try that has saved nothing has left, and tell whether its folder is gone."""
+    Checkpoints(work, "").clear()
+    return not work.exists()
 
 
 def _move(fit: StoppedFit, work: Path) -> None:
@@ -110,6 +115,5 @@ def _move(fit: StoppedFit, work: Path) -> None:
         (work.parent / file).parent.mkdir(parents=True, exist_ok=True)
         with contextlib.suppress(FileNotFoundError):  # the jobs of a video's temporal windows share their events
             system.patiently(os.replace, fit.folder / file, work.parent / file)
-    remove(work)  # of a try that has saved nothing
     work.parent.mkdir(parents=True, exist_ok=True)
     system.patiently(os.rename, fit.work, work)

@@ -26,6 +26,7 @@ from everypoint.pipeline.plan.patches.invocation import command_line, find_files
 from everypoint.pipeline.plan.patches.logs import name_logs
 from everypoint.pipeline.plan.patches.planning import before_planning
 from everypoint.pipeline.plan.patches.provenance import leave_reruns_to_keys
+from everypoint.pipeline.plan.patches.stopped_jobs import keep_curves
 from everypoint.pipeline.plan.patches.until import patch_until_and_omit_from
 from everypoint.pipeline.plan.patches.wildcards import release_wildcards
 from everypoint.pipeline.plan.plan import Plan
@@ -57,6 +58,7 @@ def load_plan(workflow: Any) -> tuple[Plan, Needs, Rules]:
     leave_reruns_to_keys()
     patch_until_and_omit_from()
     tolerate_missing_inputs()
+    keep_curves()
     fit_requests()
     closing_summary.listen()
     if not is_module:

@@ -40,9 +40,9 @@ class FigureName(NamedTuple):
         return f"{self.kind}-{self.subject}" if self.subject else self.kind
 
     @property
-    def is_chart(self) -> bool:
-        """Whether it plots numbers, which a CSV file then lists. The others are pictures of a video."""
-        return self.kind not in OF_VIDEOS
+    def suffixes(self) -> tuple[str, ...]:
+        """Those of its files. A chart also has a table of its numbers, and a picture of a video has none."""
+        return FORMATS if self.kind in OF_VIDEOS else (*FORMATS, "csv")
 
     @property
     def caption(self) -> str:
@@ -79,4 +79,4 @@ def picture_names(video: str, *, grid_beside_truth: bool, fits: bool) -> list[Fi
 
 def files_of(names: Collection[FigureName]) -> list[str]:
     """The paths of the figures' files within the experiment's folder."""
-    return [f"{name.stem}.{suffix}" for name in names for suffix in FORMATS + ("csv",) * name.is_chart]
+    return [f"{name.stem}.{suffix}" for name in names for suffix in name.suffixes]

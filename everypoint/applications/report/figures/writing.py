@@ -62,7 +62,7 @@ def write_figures(
                 save = functools.partial(figure.savefig, format=suffix, metadata=WITHOUT_DATE[suffix])
                 atomic.write_with(folder / f"{name.stem}.{suffix}", save)
                 figure.set_layout_engine("none")  # the layout takes half of the time, and need not be repeated
-            if name.is_chart:
+            if "csv" in name.suffixes:
                 atomic.write_bytes(folder / f"{name.stem}.csv", _csv(figure).encode("utf-8", "replace"))
     _delete_others(folder, experiment.figure_names)
 

@@ -2,6 +2,8 @@
 
 VIDEO/optimize/PRESET/.KEY/checkpoints          beside the fit's curve and snapshots
 VIDEO/window/PRESET/.KEY/unfinished-KEY-PART    the work of one job of temporal windows
+
+Either folder has a key file with the whole key of the fit.
 """
 
 import contextlib
@@ -10,10 +12,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 from everypoint.base.artifacts.checkpoint import newest_checkpoint, step_of
-from everypoint.base.artifacts.runs.key import Key, load_key
+from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
 
 CHECKPOINTS = "checkpoints"
-KEY_RECORD = ".checkpoint-key.json"  # in the folder of the work. By its name, it is cleared with the checkpoints
 
 
 class StoppedFit(NamedTuple):
@@ -30,7 +31,7 @@ class StoppedFit(NamedTuple):
         is_whole = work.name == CHECKPOINTS
         with contextlib.suppress(OSError):  # its job has just finished
             file = newest_checkpoint(work) if is_whole else next(filter(Path.is_file, work.rglob("[!.]*")), None)
-            if file and (key := load_key(work / KEY_RECORD)):
+            if file and (key := load_key(work / KEY_FILE)):
                 return cls(work, key, step_of(file) if is_whole else 0, file.stat().st_mtime)
         return None
 

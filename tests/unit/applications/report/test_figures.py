@@ -18,7 +18,7 @@ from everypoint.applications.report.figures import trails
 from everypoint.applications.report.figures.canonical import PAPER, views_of
 from everypoint.applications.report.figures.catalogue import FigureName, chart_names, picture_names
 from everypoint.applications.report.figures.style import COLOURS, RC, Style
-from everypoint.applications.report.figures.writing import draw
+from everypoint.applications.report.figures.writing import draw, write_figures
 from everypoint.applications.report.html import write_report
 from everypoint.applications.report.software import software_used
 from everypoint.base.artifacts import atomic
@@ -106,6 +106,32 @@ def test_many_methods_and_long_names_fit_a_column(kind, videos):
     assert 0 <= box.x0 < box.x1 <= 3.3
     assert 0 <= box.y0 < box.y1 <= figure.get_figheight() < 8
     assert sum(axes.get_position().width for axes in figure.axes) > 0.35
+
+
+@pytest.mark.slow
+def test_each_chart_has_a_table_of_its_numbers(tmp_path, monkeypatch):
+    monkeypatch.setattr("everypoint.applications.report.figures.writing.FORMATS", ())  # drawing takes seconds
+    values = {"a": 0.5, "b0": 0.6, "b1": 0.8}
+    results = {run: scored("", [run], value).results[run] for run, value in values.items()}
+    results["a"] = replace(results["a"], filter_stats={"by_gap": {"4": {"cycle_rejected": 0.25}}})
+    videos, names = [VideoReport("=clip", meta(), results)], [*CHARTS, FigureName("filter")]
+    experiment = Experiment({"a": ["a"], "b": ["b0", "b1"]}, "a", figures=names)
+    write_figures(tmp_path, videos, compare(videos, experiment), experiment)
+    lines = {name.stem: (tmp_path / f"{name.stem}.csv").read_text("utf-8").splitlines() for name in names}
+    spread = "14.14213562"  # of 60 and 80
+    assert lines["convergence-steps"][0] == 'method,training steps,"AJ (%), strided",standard deviation over seeds'
+    assert lines["convergence-steps"][1:4] == ["a,10,20,", "a,20,40,", "a,30,50,"]
+    assert {stem: table[-1] for stem, table in lines.items() if stem != "thresholds-strided"} == {
+        "scores-strided": f"b,70,{spread},",
+        "runtime-strided": f"b,70,{spread},5",
+        "videos-strided": "'=clip,b,70,20",
+        "time-strided": "b,4,60,0,0",
+        "convergence-steps": f"b,30,70,{spread}",
+        "convergence-seconds": f"b,6,70,{spread}",
+        "training": "'=clip,b,30,1.458333333,0.2946278255",
+        "filter": "Cycle check,a,4,25,",
+    }
+    assert lines["thresholds-strided"][0].endswith("difference from the baseline")
 
 
 @pytest.fixture

@@ -14,9 +14,8 @@ from everypoint.__main__ import main
 from everypoint.base.artifacts.checkpoint import Checkpoints
 from everypoint.base.artifacts.runs import fit_link
 from everypoint.base.artifacts.runs.heartbeat import RUN_LOCK, SILENCE, lock_path
-from everypoint.base.artifacts.runs.key import Key
+from everypoint.base.artifacts.runs.key import KEY_FILE, Key
 from everypoint.base.artifacts.runs.result import record_path
-from everypoint.base.artifacts.runs.stopped_fits import KEY_RECORD
 from everypoint.base.host.progress import Progress
 from everypoint.interfaces.commands.run.job_states import JobState
 from everypoint.interfaces.commands.run.status import status
@@ -154,7 +153,7 @@ def test_the_link_of_a_fit_replaces_nothing_and_outlasts_its_job_only_with_a_che
     link.symlink_to(folder.name)
     job(tmp_path, FIT, age=SILENCE + 1)
     (checkpoints := Checkpoints(folder / "checkpoints", "f")).save(1500, {})
-    Key("f", options={"optimize.steps": 22_000}).save(checkpoints.folder / KEY_RECORD)
+    Key("f", options={"optimize.steps": 22_000}).save(checkpoints.folder / KEY_FILE)
     fit_link.remove_stale_links(tmp_path)
     assert f"clip, cadex: step 1,500 of 22,000 in {link}" in status(tmp_path)
     checkpoints.clear()

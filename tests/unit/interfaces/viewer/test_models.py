@@ -12,8 +12,7 @@ from starlette.testclient import TestClient
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.checkpoint import Checkpoints
-from everypoint.base.artifacts.runs.key import Key
-from everypoint.base.artifacts.runs.stopped_fits import KEY_RECORD
+from everypoint.base.artifacts.runs.key import KEY_FILE, Key
 from everypoint.config.presets import load_preset
 from everypoint.interfaces.viewer.server import make_server
 from everypoint.interfaces.viewer.tracking import improving
@@ -87,7 +86,7 @@ def stopped(results):
     model = results / "clip/optimize/cadex-fast/model.pt"
     folder = model.with_name(f".{'0' * 20}") / "checkpoints"
     Checkpoints(folder, "f").save(150, {AS_MODEL: torch.load(model, weights_only=True)})
-    Key("f", options={"optimize.steps": 300}).save(folder / KEY_RECORD)
+    Key("f", options={"optimize.steps": 300}).save(folder / KEY_FILE)
     model.unlink()
     return results
 
