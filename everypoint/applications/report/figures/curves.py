@@ -131,7 +131,8 @@ def _numbers(
     """One row per point of the curves, with the labels of the axes as the names of its columns."""
     rows = []
     for line in series:
-        columns = {x_label: line.x, y_label: line.y, SPREAD: line.spread or [None] * len(line.x)}
+        columns: dict[str, Sequence[float | None]] = {x_label: line.x, y_label: line.y}
+        columns[SPREAD] = line.spread or [None] * len(line.x)
         columns |= {DIFFERENCE: _difference(line, baseline).y} if baseline else {}
         rows += [{"method": line.name} | {name: of[k] for name, of in columns.items()} for k in range(len(line.x))]
     return rows
