@@ -10,6 +10,7 @@ import time
 
 import pytest
 
+import everypoint
 from everypoint.base.artifacts.runs.fit_log import load_rows
 from everypoint.interfaces.commands.run.status import status
 from everypoint.pipeline.plan.display.job_record import read_record
@@ -24,7 +25,7 @@ def shown(workflow):
     return re.sub(" +", " ", status(workflow.results, everything=True))
 
 
-def watch_and_stop(workflow, link):
+def watch_and_stop(workflow, link, *, job_first=False):
     """The status once a fit shows its snapshots and its curve. Ctrl-C then stops the run."""
     driver = subprocess.Popen(  # a real interpreter, since Ctrl-C would not reach a fork
         [sys.executable, "-m", "snakemake", *workflow.arguments()],
@@ -37,9 +38,14 @@ def watch_and_stop(workflow, link):
             assert driver.poll() is None, workflow.logs()
             time.sleep(0.1)
         assert load_rows(link / "train.jsonl")[0]["step"] == 5
-        return shown(workflow)
+        text = shown(workflow)
+        if job_first:  # as at a time limit, after which Snakemake would delete the job's outputs
+            os.kill(int(re.search(r"optimize .* process (\d+)", text)[1]), signal.SIGTERM)
+            driver.wait()
+        return text
     finally:
-        os.killpg(driver.pid, signal.SIGINT)
+        if driver.poll() is None:
+            os.killpg(driver.pid, signal.SIGINT)
         driver.wait()
 
 
@@ -57,12 +63,15 @@ def test_a_finished_a_running_and_an_interrupted_run(workspace):
     overrides = copy.deepcopy(TINY["overrides"])
     overrides["motion-model"]["optimize"] |= ENDLESS
     workflow.configure(methods=["motion-model"], overrides=overrides)
-    text = watch_and_stop(workflow, link := path.with_name("in-progress"))
+    text = watch_and_stop(workflow, link := path.with_name("in-progress"), job_first=True)
     assert text.startswith("A run is using")
     assert re.search(r"clip optimize motion-model \d+ of 1,000,000 steps [\d.]+ px [\d.]+ \d+ (h|min) .* process", text)
     assert f"Curves and snapshots: {link}" in text
     assert "are in results/clip/optimize/motion-model/in-progress" in workflow.logs()
-    assert not link.is_symlink()
+    assert load_rows(link / "train.jsonl")[0]["step"] == 5
+    assert list(link.glob("snapshots/*.png"))
+    assert re.search(rf"clip, motion-model: step \d+ of 1,000,000 in {link}", shown(workflow))
+    assert "This run continues the stopped fit of clip (motion-model, at step" in workflow.run("-n").output
     assert "running" not in shown(workflow)
     assert re.search(r"waiting: (.+\n)+ clip optimize motion-model \d+ of 1,000,000 steps", shown(workflow))
 
@@ -71,6 +80,8 @@ def test_a_finished_a_running_and_an_interrupted_run(workspace):
     assert "Videos done: 1 of 2." in shown(workflow)
     assert "clip optimize motion-model 10 steps" in shown(workflow)
     assert path.read_bytes() == model
+    assert not link.is_symlink()
+    assert "Unfinished" not in shown(workflow)
 
 
 def test_the_windows_of_a_long_video(workspace):
@@ -80,7 +91,7 @@ def test_the_windows_of_a_long_video(workspace):
     text = watch_and_stop(workflow, link := workflow.results / "clip/optimize/motion-model/in-progress-2of2")
     assert re.search(r"clip window motion-model 2 of 2 \d+ of 1,000,000 steps [\d.]+ px", text)
     assert str(link) in text
-    assert not list(link.parent.glob("in-progress*"))
+    assert len(everypoint.load_model(link).track([[0, 5, 5]]).xy) == 8
 
 
 def test_jobs_that_appear_after_a_checkpoint(workspace):
