@@ -10,6 +10,8 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.read_errors import unless_damaged
+from everypoint.base.artifacts.runs.removal import move_edits_aside
 from everypoint.dataset.layout import SCHEMA_VERSION
 from everypoint.errors import ArtifactError, first_line, shown
 
@@ -39,10 +41,26 @@ def reading(path: Path, dictionaries: list[str] | None = None) -> Iterator[tuple
 
 @contextlib.contextmanager
 def writing(path: Path, schema: pa.Schema, about: dict[str, Any], **options: Any) -> Iterator[pq.ParquetWriter]:
-    """Yield a writer whose file appears when the block ends. ``about`` is stored then, so the block may add to it."""
-    with (
-        atomic.atomic_path(path) as temporary,
-        pq.ParquetWriter(temporary, schema, store_schema=False, write_page_checksum=True, **options) as writer,
-    ):
-        yield writer
-        writer.add_key_value_metadata({KEY: json.dumps({"schema_version": SCHEMA_VERSION} | about)})
+    """Yield a writer whose file appears when the block ends. ``about`` is stored then, so the block may add to it.
+
+    A file that another program has written there is moved aside first.
+    """
+    with atomic.atomic_path(path) as temporary:
+        with pq.ParquetWriter(temporary, schema, store_schema=False, write_page_checksum=True, **options) as writer:
+            yield writer
+            writer.add_key_value_metadata({KEY: json.dumps({"schema_version": SCHEMA_VERSION} | about)})
+        move_edits_aside([path], is_ours, root=path.parent.parent.parent)
+
+
+def is_ours(path: Path) -> bool:
+    """Whether :func:`writing` has made a file.
+
+    Its footer is the record, which also survives a copy without hidden files: it has our metadata and no other.
+    Programs that save a table drop it or add their own, and readers verify the checksums of the pages.
+    """
+    return unless_damaged(_metadata_keys, path) == {KEY}
+
+
+def _metadata_keys(path: Path) -> set[bytes]:
+    with reading(path) as (file, _):
+        return set(file.metadata.metadata)

@@ -30,6 +30,7 @@ from everypoint.applications.report.published import dataset_tables, mean_table
 from everypoint.applications.report.scores import Means, means_of
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.horizons import for_display
+from everypoint.base.artifacts.runs.rewriting import RewrittenFiles
 from everypoint.base.artifacts.stored_tracks import csv_cell
 from everypoint.base.host.progress import amount, duration
 from everypoint.config.sections import OverlayOptions
@@ -45,6 +46,7 @@ from everypoint.dataset.summary import by_cause, further_shots
 from everypoint.dataset.track_files import read_tracks, unify_tracks
 from everypoint.errors import EverypointError
 
+FILES = ("failures.csv", "report.html", "summary.json")
 MAX_CAUSES, NAMES_PER_CAUSE = 50, 20
 OVERLAY_FRAMES, OVERLAY_SIDE_PX, OVERLAY_CRF = 96, 480, 28
 FAILURE_COLUMNS = ("preset", "name", "status", "cause", "source")
@@ -87,15 +89,17 @@ def write_report(results: Path, options: dict[str, Any]) -> None:
                 "overlays": _overlays(layout, done, options),
             }
         )
-    _write_failures(results / "failures.csv", failures)
     means = means_of([VideoReport(name, results=of_clip) for name, of_clip in scored.items()])
-    atomic.write_text(results / "report.html", _page(options["title"], sections, means))
     totals = {section["preset"]: section["totals"] for section in sections}
     for mode, group in means.items():
         for preset, mean in group.items():
             totals[preset].setdefault("scores", {})[mode] = mean.values
             totals[preset].setdefault("scored_clips", {})[mode] = mean.counted
-    atomic.write_json(results / "summary.json", {"everypoint": __version__, "presets": totals, "state": state})
+    with RewrittenFiles(results, results).writing(FILES, state, obsolete=["failures.csv"]):
+        if failures:
+            _write_failures(results / "failures.csv", failures)
+        atomic.write_text(results / "report.html", _page(options["title"], sections, means))
+        atomic.write_json(results / "summary.json", {"everypoint": __version__, "presets": totals, "state": state})
 
 
 def write_partial_report(results: Path, options: dict[str, Any]) -> None:
@@ -168,9 +172,6 @@ def _overlay(layout: Layout, row: Row, drawing: OverlayOptions) -> Row:
 
 
 def _write_failures(path: Path, failures: list[Row]) -> None:
-    if not failures:
-        path.unlink(missing_ok=True)
-        return
     rows = itertools.chain([FAILURE_COLUMNS], ([row[column] for column in FAILURE_COLUMNS] for row in failures))
     atomic.write_text(path, "".join(",".join(map(csv_cell, row)) + "\n" for row in rows))
 

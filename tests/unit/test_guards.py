@@ -10,7 +10,7 @@ from functools import cache
 
 import pytest
 
-from tests.guards import Finding, entry_points, layers, texts, writes
+from tests.guards import Finding, deletions, entry_points, layers, texts, writes
 from tests.shared import ROOT
 
 # Files that may write without everypoint.base.artifacts: (file, finding) -> reason.
@@ -35,6 +35,36 @@ ALLOWED_WRITES = {
         "everypoint/interfaces/commands/run/watch.py",
         "?.open writes to a final name",
     ): "a log, written while people read it",
+}
+
+# The files and folders that delete without removal.remove, and why no user's file among the results is at risk.
+ALLOWED_DELETIONS = {
+    "base/artifacts/runs/removal.py": "it is that function",
+    "base/artifacts/atomic.py": "its own temporary files",
+    "base/artifacts/checkpoint.py": "the checkpoints of the running fit",
+    "base/artifacts/journal.py": "its own file",
+    "base/artifacts/locks.py": "its own file",
+    "base/artifacts/runs/fit_link.py": "its own link",
+    "base/artifacts/runs/heartbeat.py": "its own files",
+    "base/artifacts/runs/notes.py": "the notes of the running job's killed try",
+    "base/artifacts/runs/scratch.py": "temporary folders",
+    "base/host/worker.py": "temporary folders",
+    "base/numerics/compiled.py": "the cache of compiled loops",
+    "data/assets/": "downloads",
+    "data/marks/saving.py": "the user's own deletions beside a video",
+    "data/points/saving.py": "the user's own deletions beside a video",
+    "trackers/sweep/checkpoint.py": "the checkpoint of the running job",
+    "motion/training/snapshots.py": "the snapshots of the running fit",
+    "applications/propagate/stored.py": "the viewer's cache, whose files are named by digests",
+    "pipeline/jobs/job.py": "the markers of the running job",
+    "pipeline/plan/cluster/": "the markers of jobs",
+    "pipeline/plan/display/job_record.py": "its own file",
+    "pipeline/plan/frozen.py": "its own files in .snakemake",
+    "pipeline/shards/tracking.py": "a temporary folder",
+    "pipeline/stages/window.py": "the unfinished work of the running job",
+    "interfaces/commands/run/demo.py": "an input that the demo has made",
+    "interfaces/commands/run/watch.py": "the markers of jobs",
+    "interfaces/viewer/": "its caches, and the user's own deletions beside a video",
 }
 
 
@@ -129,6 +159,17 @@ def test_every_allowed_write_still_exists():
 
 
 @pytest.mark.slow
+def test_one_function_deletes_among_the_results():
+    allowed = tuple(f"everypoint/{name}" for name in ALLOWED_DELETIONS)
+    others = [name for name in modules("everypoint/") if not name.startswith(allowed)]
+    refuse(others, lambda name: deletions.deletions(tree_of(name)))
+    for start in allowed:
+        assert any(list(deletions.deletions(tree_of(name))) for name in modules(start)), (
+            f"{start}: remove it from the list"
+        )
+
+
+@pytest.mark.slow
 def test_no_file_names_a_registry_or_a_path_of_one_machine():
     refuse(list(tracked()), lambda name: texts.registry_hosts(text_of(name)))
     refuse(list(tracked()), lambda name: texts.machine_paths(text_of(name)))
@@ -202,6 +243,20 @@ def test_a_direct_write_is_found(snippet):
 )
 def test_reading_and_atomic_writes_are_accepted(snippet):
     assert list(writes.direct_writes(ast.parse(snippet))) == []
+
+
+@pytest.mark.parametrize(
+    ("snippet", "is_found"),
+    [
+        ("(folder / 'a').unlink()", True),
+        ("import os\nos.remove('a')", True),
+        ("from shutil import rmtree as clear\nclear('a')", True),
+        ("import shutil\nstack.callback(shutil.rmtree, 'a')", True),
+        ("items.remove(a)\nfolder.rmdir()", False),
+    ],
+)
+def test_a_deletion_is_found(snippet, is_found):
+    assert bool(list(deletions.deletions(ast.parse(snippet)))) == is_found
 
 
 @pytest.mark.parametrize(

@@ -62,7 +62,7 @@ def test_a_large_damaged_file_is_made_again(workflow, monkeypatch):
     damaged.write_bytes(content)
     run = workflow.run("--forcerun", "matches")
     assert run.code == 1
-    assert ".damaged, so run again to make a new one" in run.output
+    assert "removed from the results, so run again to make a new one" in run.output
     assert {"restore_flow", "matches"} <= set(workflow.finished("--forcerun", "matches").rules)
     assert sha256(workflow.tracks("scene", METHOD)) == workflow.expected
 

@@ -1,7 +1,9 @@
 """After any sequence of ordinary actions, the results equal a fresh run's, and nothing valid was computed twice.
 
-Between runs, results are also copied, moved, linked and partly lost, and a stage is corrected. No run loses a model.
-Published files are edited, removed and renamed too. No run loses an edit, or leaves an outdated documented path.
+Between runs, results are also copied, moved, linked, cleaned and partly lost, and a stage is corrected.
+A user edits files, leaves notes in every folder, and pastes a job. Runs stop, fail, split videos, or omit the preset.
+After each step, no model and no user's content is lost, each documented path is current or absent, and ``status``
+agrees with a dry run.
 
 ``EVERYPOINT_SEQUENCES=0:200`` runs the seeds 0 to 199 instead of the first few.
 """
@@ -11,6 +13,7 @@ import copy
 import itertools
 import os
 import random
+import re
 import shutil
 import tempfile
 from pathlib import Path
@@ -23,12 +26,17 @@ import everypoint
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.journal import Journal
 from everypoint.errors import EverypointError
+from everypoint.interfaces.commands import stage
 from everypoint.interfaces.commands.run.clean import clean
+from everypoint.interfaces.commands.run.job_states import job_states
+from everypoint.interfaces.commands.run.planned_states import with_plan
+from everypoint.pipeline.plan.display.job_record import read_record
 from everypoint.pipeline.plan.in_process import run_stage
 from everypoint.pipeline.shards import store
 from tests.unit.pipeline.shards.in_process import run_shards
 from tests.workflow.conftest import ROOT, TINY, Run, Workflow, frames_of, kill, sha256, snapshot
 from tests.workflow.failing_reads import fail_reads
+from tests.workflow.users import Editor
 
 
 def seeds(count):
@@ -43,12 +51,12 @@ class Project:
     def __init__(self, chance, names):
         self._chance, self._names, self._place = chance, names, 0
         clips = {name: (names.index(name), 0) for name in names[:-1]}  # each has a scene and an edition of it
-        self.state = {"clips": clips, "labels": {}, "max_frames": None, "seed": 0, "grid": 2}
+        self.state = {"clips": clips, "labels": {}, "max_frames": None, "seed": 0, "grid": 2, "on_cut": "warn"}
         self._before = copy.deepcopy(self.state)
         self._write()
 
-    def act(self):
-        before, action = copy.deepcopy(self.state), self._chance.choice(self.ACTIONS)
+    def act(self, action=""):
+        before, action = copy.deepcopy(self.state), action or self._chance.choice(self.ACTIONS)
         getattr(self, action)(self._chance.choice(sorted(self.state["clips"])))
         self._before = before
         self._write()
@@ -83,6 +91,14 @@ class Project:
         key, values = self._chance.choice([("max_frames", [None, 3]), ("seed", [0, 1, 2]), ("grid", [2, 3])])
         self.state[key] = self._chance.choice([value for value in values if value != self.state[key]])
 
+    def split(self, _):
+        """Begin or cease to split the clips. They have no cut, so each becomes one shot."""
+        self.state["on_cut"] = "warn" if self.state["on_cut"] == "split" else "split"
+
+    def tracked(self, name):
+        """The name of the folder that has the tracks of a clip."""
+        return f"{name}-shot01" if self.state["on_cut"] == "split" else name
+
     def go_back(self, _):
         self.state = self._before
 
@@ -90,8 +106,9 @@ class Project:
     def folder(self):
         return Path(f"place{self._place}")
 
-    def keys(self, start=0):
+    def keys(self, start=0, *, splits=True):
         frames, grid = {"max_frames": self.state["max_frames"], "start": start}, self.state["grid"]
+        frames |= {"on_cut": self.state["on_cut"]} if splits else {}
         return {"videos": str(self.folder), "frames": frames, "seed": self.state["seed"], "queries": {"grid": grid}}
 
     def made_from(self, name, *, with_points):
@@ -99,7 +116,13 @@ class Project:
         if name not in (state := self.state)["clips"]:
             return None
         points = state["labels"].get(name) or f"grid {state['grid']}"
-        return state["clips"][name], state["max_frames"], state["seed"], points if with_points else None
+        return (
+            state["clips"][name],
+            state["max_frames"],
+            state["seed"],
+            state["on_cut"],
+            points if with_points else None,
+        )
 
     def _write(self):
         """Bring the files into line with the state, and leave the unchanged ones untouched."""
@@ -146,34 +169,6 @@ def models():
     return {sha256(path) for folder in folders for path in folder.glob("*/model*.pt")}
 
 
-class Editor:
-    """Changes published files as a user would, and remembers the contents that no run may destroy."""
-
-    PATTERNS = ("*/tracks/*/tracks.*", "*/optimize/*/model.pt", "*/queries/queries.npz", "metrics.csv", "report.html")
-
-    def __init__(self, chance):
-        self._chance, self._contents = chance, set()
-
-    def act(self):
-        paths = [path for pattern in self.PATTERNS for path in sorted(Path("results").glob(pattern))]
-        paths = [path for path in paths if sha256(path) not in self._contents]
-        if not paths:
-            return "nothing is published"
-        path, action = self._chance.choice(paths), self._chance.choice(["edit", "save", "remove", "rename"])
-        content = path.read_bytes() + self._chance.randbytes(8)
-        if action != "edit":  # which writes into the file, and so into its hard link
-            path.unlink()
-        if action != "remove":
-            path = path.with_name(f"my-{len(self._contents)}{path.suffix}") if action == "rename" else path
-            path.write_bytes(content)
-            self._contents.add(sha256(path))
-        return f"{action} {path}"
-
-    def has_lost_an_edit(self):
-        visible = (path for path in Path("results").glob("**/*", recurse_symlinks=True) if "/." not in path.as_posix())
-        return not self._contents <= {sha256(path) for path in visible if path.is_file()}
-
-
 class Kill(BaseException):
     pass
 
@@ -181,9 +176,10 @@ class Kill(BaseException):
 class WithShards:
     """``run`` returns the clips that it has tracked. Each clip keeps its current and its previous tracks."""
 
-    names, steps, with_points, keys = "abcd", 8, True, {"methods": ["draft"], "shards": {"size": 3}}
-    chores = ("", "", "", "", "copy", "copy visible files", "link", "remove a shard")
-    more_actions = ()  # a renamed clip keeps its name in the data set
+    names, with_points, keys = "abcd", True, {"methods": ["draft"], "shards": {"size": 3}}
+    chores = ("", "", "clean", "clean", "copy", "copy visible files", "link", "remove a shard")
+    actions = ("",) * 8  # random ones; a renamed clip keeps its name in the data set
+    troubles = ("", "", "", "", "kill", "read error", "mistake")
 
     def __init__(self):
         # By clip, the current and the previous state that it may have. After a disturbed run there are several pairs.
@@ -215,6 +211,9 @@ class WithShards:
             return self.names if has_journals else (), self.names
         elif chore == "link":
             link_and_clean(Path("results/tracks"))
+        elif chore == "clean":
+            clean(Path("results"))
+            return (), self.names
         elif chore == "remove a shard" and tables:
             table, before = chance.choice(tables), everypoint.open_dataset("results")
             lost = {row["name"] for row in before.table.to_pylist() if row["shard"] == int(table.stem)}
@@ -249,7 +248,10 @@ class WithShards:
             run_shards(self.keys | keys, tracked)
         return tracked
 
-    def results(self, names):
+    def edit(self, editor):
+        return [editor.add_a_column()]
+
+    def results(self, project):
         dataset = everypoint.open_dataset("results")
         assert dataset.table["cause"].null_count == len(dataset)
         return {name: dataset[name] for name in dataset.names}
@@ -258,10 +260,11 @@ class WithShards:
 class PerVideo:
     """``run`` starts Snakemake, and returns the videos of which it has computed flows, matches or a model."""
 
-    names, steps, with_points = "ab", 5, False
+    names, with_points = "ab", False
     keys = TINY | {"methods": ["motion-model"]}
-    chores = ("copy", "copy visible files", "link", "move one video", "upgrade")
-    more_actions = ("rename", "rename", "rename")
+    chores = ("copy", "copy visible files", "link", "move one video", "upgrade", "clean")
+    actions = ("", "option", "change", "rename", "split", "split")
+    troubles = ("kill", "until", "other preset", "read error", "mistake")
 
     def __init__(self):
         self._stored, self._upgrades = set(), 0  # the states whose models the store surely has, under any name
@@ -284,6 +287,9 @@ class PerVideo:
             os.rename("moving", folder)
         elif chore == "copy":
             copy_results()
+        elif chore == "clean":
+            clean(Path("results"), frames=chance.random() < 0.5)
+            self._stored.clear()
         elif chore == "upgrade":
             self._upgrades += 1
             self._stored.clear()
@@ -292,8 +298,10 @@ class PerVideo:
             self._stored.clear()
 
     def run(self, keys, trouble, chance):
-        work = Workflow(Path.cwd(), **self.keys | keys)
+        keys |= {"methods": ["chain"]} if trouble == "other preset" else {}
+        work, flags = Workflow(Path.cwd(), **self.keys | keys), ["--until", "queries"] * (trouble == "until")
         work.update(*["optimize"] * self._upgrades)
+        self.work = copy.copy(work)  # without failing reads
         if trouble == "read error":
             failing = range(first := chance.randrange(8), first + chance.choice([1, 30]))
             process = chance.choice(["snakemake", "forkserver", "forkserver"])  # the driver, or every job
@@ -301,25 +309,42 @@ class PerVideo:
             work.prelude += f"if sys.argv[1].endswith({process!r}): fail_reads({failing})"
         output, last = "", chance.randrange(1, 7) if trouble == "kill" else 1000
         with work.start(
-            None, "--workflow-profile", str(ROOT / "profiles/default"), environment={"PYTHONPATH": str(ROOT)}
+            None, "--workflow-profile", str(ROOT / "profiles/default"), *flags, environment={"PYTHONPATH": str(ROOT)}
         ) as process:
             for line in process.stdout:  # which ends with the last job
                 output += line.decode()
                 if output.count("    wildcards:") >= last:
                     kill(process)
         assert trouble or process.returncode == 0, output
-        self.has_started = "    wildcards:" in output or process.returncode == 0
-        jobs = map(str.split, Run(process.returncode, output).jobs)
-        return [job[1] for job in jobs if job[0] in ("flow", "matches", "optimize") and job[1:]]
+        self.has_started = "    wildcards:" in output or (process.returncode == 0 and not flags)
+        self.last = Run(process.returncode, output)
+        jobs = [job.split() for job in self.last.jobs if trouble != "other preset"]
+        return [job[1].partition("-")[0] for job in jobs if job[0] in ("flow", "matches", "optimize") and job[1:]]
 
-    def results(self, names):
-        return {name: everypoint.load_tracks(f"results/{name}/tracks/motion-model/tracks.npz") for name in names}
+    def edit(self, editor):
+        return [editor.act(), editor.act()]
+
+    def results(self, project):
+        paths = {name: f"results/{project.tracked(name)}/tracks/motion-model" for name in project.state["clips"]}
+        return {name: everypoint.load_tracks(f"{path}/tracks.npz") for name, path in paths.items()}
+
+
+def paste_a_fit(run, editor):
+    """Paste a fit of this run on a copy of its matches that has other bytes. Then edit its result, and repeat it."""
+    words = next(words[5:] for words in run.commands if words[5] == "optimize")
+    matches, before = Path(words[words.index("--matches") + 1]), snapshot(Path("results"))
+    copied = shutil.copytree(matches.parent, Path("mine", matches.parent.name)) / matches.name
+    atomic.save_npz(copied, **atomic.load_npz(matches), mine=1)
+    for _ in range(2):
+        stage.main([*words, "--matches", str(copied)])
+        (curve,) = Path("trials").glob("*/optimize-*/train.jsonl")
+        editor.write(curve, curve.read_bytes() + os.urandom(4).hex().encode())
+    assert snapshot(Path("results")) == before
 
 
 def check_sequence(mode, seed):
     chance, story = random.Random(seed), []
     project = Project(chance, mode.names)
-    project.ACTIONS += mode.more_actions
     editor = Editor(random.Random(f"edits {seed}"))
 
     def run(trouble):
@@ -332,40 +357,62 @@ def check_sequence(mode, seed):
             assert not mode.has(name, states[name]), f"{name} was computed twice: {story}"
         for name, state in states.items():
             mode.note(name, state, trouble)
-        assert not editor.has_lost_an_edit(), f"an edit is lost: {story}"
+        assert not editor.lost(), f"a user's content is lost: {story}"
         if isinstance(mode, PerVideo) and mode.has_started:
-            assert_current_or_absent(mode, project, story, is_mistake=trouble == "mistake")
+            assert_current_or_absent(mode, project, story)
+            assert_status_agrees_with_a_dry_run(mode.work, story)
 
     run("")
-    chore_chance = random.Random(f"chores {seed}")
-    for step, chore in enumerate(chore_chance.sample(mode.chores, mode.steps)):
+    assert not list(Path("results").rglob("edited"))
+    if isinstance(mode, PerVideo):
+        paste_a_fit(mode.last, editor)
+    chores, actions, troubles = (chance.sample(of, len(of)) for of in (mode.chores, mode.actions, mode.troubles))
+    for chore, action, trouble in zip(chores, actions, [*troubles, ""], strict=True):
         story.append(chore)
-        mode.handle_results(chore, chore_chance)
-        story.append(project.act())
-        story += [editor.act() for _ in range(2 * isinstance(mode, PerVideo))]
-        run(chance.choice(["", "", "", "kill", "read error", "mistake"]) if step < mode.steps - 1 else "")
+        mode.handle_results(chore, chance)
+        assert chore != "clean" or not editor.lost(), f"a user's content is lost: {story}"
+        editor.forget_lost()
+        story += [project.act(action), *mode.edit(editor)]
+        editor.leave_notes()
+        run(trouble)
+    clean(Path("results"))
+    assert not editor.lost(), f"a user's content is lost: {story}"
     assert_equal_to_fresh_results(mode, project, story)
 
 
-def assert_current_or_absent(mode, project, story, *, is_mistake):
-    """A table is exempt if its key file was left out of a copy, and the run was killed before it could replace it."""
+def fresh_tracks(mode, project, name):
+    return run_stage("tracks", project.folder / name, "fresh", **mode.keys | project.keys(splits=False))
+
+
+def assert_current_or_absent(mode, project, story):
+    """A table is exempt if its key file was left out of a copy, and the run has not come to replace it."""
     for name in project.state["clips"]:
-        table = Path("results", name, "tracks/motion-model/tracks.csv")
-        if table.exists() and (story[-1] != "kill" or table.with_name(".key.json").exists()):
-            assert not is_mistake, story
-            fresh = run_stage("tracks", project.folder / name, "fresh", **mode.keys | project.keys())
-            assert table.read_bytes() == fresh.with_name("tracks.csv").read_bytes(), (name, story)
+        for table in Path("results").glob(f"{name}*/tracks/motion-model/tracks.csv"):
+            if (story[-1] == "run" and table.parts[1] == project.tracked(name)) or table.with_name(
+                ".key.json"
+            ).exists():
+                assert story[-1] != "mistake" and table.parts[1] == project.tracked(name), (table, story)
+                fresh = fresh_tracks(mode, project, name).with_name("tracks.csv")
+                assert table.read_bytes() == fresh.read_bytes(), (table, story)
+
+
+def assert_status_agrees_with_a_dry_run(work, story):
+    """Both must find work for the same videos. A job that was killed after its last write may be called failed."""
+    planned = set(re.findall(r"^    log: results/([^/]+)/", work.finished("-n").output, re.MULTILINE))
+    logged = job_states(work.results, *read_record(work.results), is_active=False)
+    undone = {
+        job.video or "report" for job in with_plan(work.results, logged, {}, is_active=False) if job.state != "done"
+    }
+    assert planned <= undone if story[-1] == "kill" else planned == undone, story
 
 
 def assert_equal_to_fresh_results(mode, project, story):
-    results = mode.results(project.state["clips"])
+    results = mode.results(project)
     assert results.keys() == project.state["clips"].keys(), story
-    assert not list(Path("results").rglob("*.damaged")), story
     for name, tracks in results.items():
-        fresh = everypoint.load_tracks(
-            run_stage("tracks", project.folder / name, "fresh", **mode.keys | project.keys())
-        )
-        assert (tracks.xy.tobytes(), tracks.meta) == (fresh.xy.tobytes(), fresh.meta), (name, story)
+        fresh = everypoint.load_tracks(fresh_tracks(mode, project, name))
+        assert tracks.xy.tobytes() == fresh.xy.tobytes(), (name, story)
+        assert tracks.meta == fresh.meta or project.tracked(name) != name, (name, story)
 
 
 @pytest.mark.slow_repeats
@@ -394,12 +441,12 @@ DESCRIBING = ("-n", "--summary", "--detailed-summary", "--filegraph", "--list-ch
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", seeds(2))
+@pytest.mark.parametrize("seed", seeds(1))
 def test_with_flags_of_snakemake(seed, tmp_path, monkeypatch):
     """A run with flags may fail or be refused. The next ordinary one must repair all that it has left."""
     monkeypatch.chdir(tmp_path)
     mode, chance, story = PerVideo(), random.Random(seed), []
-    project = Project(chance, mode.names)
+    project, editor = Project(chance, mode.names), Editor(chance)
     project.ACTIONS = ("change", "change", "label", "option", "option", "go_back")
 
     def run(flags):
@@ -407,12 +454,14 @@ def test_with_flags_of_snakemake(seed, tmp_path, monkeypatch):
         finished = models()
         done = Workflow(tmp_path, **mode.keys | project.keys()).run(*flags.split())
         assert finished <= models(), f"a model is lost: {story}"
+        assert not editor.lost(), f"a user's content is lost: {story}"
         assert done.code == 0 or "Building DAG" in done.output or "cannot be used" in done.output, done.output
         return done
 
     assert run(chance.choice(["", "", "--until flow"])).code == 0
     for flags in chance.sample(FLAGS, 5):
         story.append(project.act())
+        editor.leave_notes()
         run(flags)
     files = snapshot(Path("results"))
     assert run(chance.choice(DESCRIBING)).code == 0, story

@@ -149,6 +149,7 @@ def test_clean_stays_inside_its_own_results(tmp_path):
         (mine / link).symlink_to(theirs / target)
     (tmp_path / "shortcut").symlink_to(mine)
     assert "left alone" in clean(tmp_path / "shortcut")
+    assert (mine / "a/edited/optimize/cadex/damaged/model.pt").exists()  # since no run has recorded it
     assert [(folder / inner).exists() for folder in (mine, theirs, mine / "copy")] == [False, True, True]
 
 

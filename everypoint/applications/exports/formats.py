@@ -25,12 +25,12 @@ from everypoint.applications.exports.blender import markers_of as blender
 from everypoint.applications.exports.nuke import tracker
 from everypoint.applications.exports.poses import save_deeplabcut, save_napari, save_sleap
 from everypoint.base.artifacts import atomic
-from everypoint.base.artifacts.folder import MANIFEST, FolderWriter, check_folder
+from everypoint.base.artifacts.folder import FolderWriter, manifest_hashes, published_files
 from everypoint.base.artifacts.rates import advice, steady
 from everypoint.base.artifacts.stored_tracks import Tracks, save_tracks_csv
 from everypoint.base.host import system
 from everypoint.config.applications.exports import DERIVED, FORMATS, LIMIT
-from everypoint.errors import ArtifactError, InputError, nearest
+from everypoint.errors import InputError, nearest
 
 LONGEST_NAME = 80
 
@@ -190,12 +190,11 @@ def check_replaceable(folder: Path) -> None:
     cure = "choose a new folder"
     if not folder.is_dir():
         raise InputError(f"{folder} is a file", "this format needs a folder, with one file per track", cure)
-    try:
-        files = [Path(name) for name in (MANIFEST, *check_folder(folder, deep=True)["items"])]
-    except ArtifactError:
-        files = []
+    files = [path.relative_to(folder) for path in published_files(folder)]
     exported = {*files, *(parent for file in files for parent in file.parents)}
     for inner in sorted(path for path in {Path(), *exported} if (folder / path).is_dir()):
         for name in sorted(os.listdir(folder / inner)):
             if inner / name not in exported and not system.is_litter(name):
-                raise InputError(f"{folder} is not empty", f"it contains {(inner / name).as_posix()}", cure)
+                other = (inner / name).as_posix()
+                why = f"its {other} has been edited" if other in manifest_hashes(folder) else f"it contains {other}"
+                raise InputError(f"{folder} is not empty", why, cure)

@@ -19,6 +19,7 @@ from everypoint.data.video.masks import decoded
 from everypoint.errors import ArtifactError
 
 FOLDER = "layers"
+DIGITS = 16  # of the digest that names the file of a layer
 
 
 class RenderedLayer(NamedTuple):
@@ -39,7 +40,7 @@ def layer_digest(meta: VideoMeta, t: int, image: np.ndarray, changes: Mapping[st
     """Identify a layer by its video, its frame in use, its pixels uint8 [H, W, 4] there, and its own options."""
     video = [meta.source_hash, meta.start, meta.stride, meta.frames]
     pixels = cv2.cvtColor(image, cv2.COLOR_RGBA2mRGBA)  # placing an image keeps only these values exactly
-    return fingerprint_of([video, t, hashlib.sha256(pixels.tobytes()).hexdigest(), changes])[:16]
+    return fingerprint_of([video, t, hashlib.sha256(pixels.tobytes()).hexdigest(), changes])[:DIGITS]
 
 
 def save_rendered(results: Path, preset: str, layers: Mapping[str, RenderedLayer]) -> None:
@@ -53,7 +54,7 @@ def save_rendered(results: Path, preset: str, layers: Mapping[str, RenderedLayer
             present=present,
             behind=np.array(sorted(behind), np.str_),
         )
-    for path in list(folder.glob("*.npz")):
+    for path in list(folder.glob("[0-9a-f]" * DIGITS + ".npz")):
         if path.stem not in layers:
             path.unlink()
 

@@ -22,7 +22,6 @@ from everypoint.applications.report import plots, tables
 from everypoint.applications.report.data import PresetReport, VideoReport, modes_of, presets_of, summed
 from everypoint.applications.report.experiment import Comparison, Experiment, compare
 from everypoint.applications.report.experiment_files import TABLES, write_experiment
-from everypoint.applications.report.experiment_tables import FILES as TABLE_FILES
 from everypoint.applications.report.experiment_tables import score_lines, text_table
 from everypoint.applications.report.figures.catalogue import FORMATS, OF_VIDEOS
 from everypoint.applications.report.player import Player, plan_players
@@ -85,8 +84,6 @@ def write_report(
     results, runs = Path(out_html).parent, experiment.runs if experiment else {of: [of] for of in presets_of(videos)}
     comparisons = compare(videos, experiment) if experiment else []
     context = page_context(Path(out_html), videos, options, software, runs, comparisons)
-    for name in TABLE_FILES:  # those of an earlier experiment stay in its own folder
-        (results / name).unlink(missing_ok=True)
     figures = []
     if experiment:
         folder = write_experiment(results, videos, experiment, comparisons)

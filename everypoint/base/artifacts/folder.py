@@ -10,15 +10,15 @@ import contextlib
 import hashlib
 import json
 import os
-import shutil
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.read_errors import retried
+from everypoint.base.artifacts.runs.removal import files_below, move_edits_aside, remove
 from everypoint.base.host import system
-from everypoint.errors import ArtifactError
+from everypoint.errors import ArtifactError, ResourceError
 
 MANIFEST = "manifest.json"
 
@@ -64,9 +64,8 @@ class FolderWriter:
             if journal.get("fingerprint") == self.fingerprint:
                 items = journal["items"]
                 return {name: item for name, item in items.items() if _matches(self.work / name, item)}
-        if self.work.exists():
-            shutil.rmtree(self.work)
-        self.work.mkdir(parents=True)
+        remove([self.work], root=self.final.parent)
+        self.work.mkdir(parents=True, exist_ok=True)
         return {}
 
     def has(self, name: str) -> bool:
@@ -90,32 +89,42 @@ class FolderWriter:
         manifest = {"fingerprint": self.fingerprint, "count": len(self.items), "items": self.items}
         atomic.write_json(self.work / MANIFEST, manifest)
         kept = {MANIFEST, *(name.partition("/")[0] for name in self.items)}  # files, and the folders that contain some
-        for stray in self.work.iterdir():  # includes the journal
-            if stray.name not in kept:
-                shutil.rmtree(stray) if stray.is_dir() else stray.unlink()
-        old = self.final.with_name(f".{self.final.name}.replaced")
+        root, old = self.final.parent, self.final.with_name(f".{self.final.name}.replaced")
+        remove([old, *(stray for stray in self.work.iterdir() if stray.name not in kept)], root=root)  # and the journal
+        move_edits_aside([self.final], set(published_files(self.final)).__contains__, root=root)
         try:
-            shutil.rmtree(old, ignore_errors=True)
             if self.final.exists():  # renamed first, so that a file that cannot be removed leaves no half of it
                 system.patiently(os.rename, self.final, old)
             system.patiently(os.replace, self.work, self.final)
         except OSError as error:
             raise atomic.disk_error(self.final, error) from error
-        shutil.rmtree(old, ignore_errors=True)
-        atomic._sync_folder(self.final.parent)
+        with contextlib.suppress(ResourceError):
+            remove([old], root=root)
+        atomic._sync_folder(root)
         return self.final
+
+
+def manifest_hashes(folder: Path) -> dict[str, str]:
+    """The SHA-256 of each file of a published folder, and of its manifest; empty if it has no manifest of ours."""
+    if (folder / MANIFEST).is_file():
+        with contextlib.suppress(ArtifactError, AttributeError, KeyError, TypeError):
+            if (manifest := atomic.read_json(folder / MANIFEST)).keys() == {"fingerprint", "count", "items"}:
+                hashes = {name: str(item["sha256"]) for name, item in manifest["items"].items()}
+                return hashes | {MANIFEST: sha256_of(folder / MANIFEST)}
+    return {}
+
+
+def published_files(folder: Path) -> list[Path]:
+    """The files of a published folder that nobody has added or changed."""
+    hashes = {folder / name: digest for name, digest in manifest_hashes(folder).items()}
+    files = files_below(folder.iterdir() if hashes else ())
+    return [path for path in files if path in hashes and path.is_file() and sha256_of(path) == hashes[path]]
 
 
 def remove_published(folder: Path) -> None:
     """Delete a published folder. Files that somebody has added or changed stay."""
-    with contextlib.suppress(ArtifactError):
-        manifest = atomic.read_json(folder / MANIFEST)
-        if not isinstance(manifest, dict) or manifest.keys() != {"fingerprint", "count", "items"}:
-            return
-        for path in list(folder.iterdir()):
-            if path.name in manifest["items"] and _matches(path, manifest["items"][path.name]):
-                path.unlink()
-        (folder / MANIFEST).unlink()
+    if files := published_files(folder):
+        remove(files, set(files).__contains__, root=folder.parent)
         with contextlib.suppress(OSError):  # it is not empty
             folder.rmdir()
 

@@ -16,6 +16,7 @@ import numpy as np
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import sha256_of
+from everypoint.base.artifacts.read_errors import is_transient
 from everypoint.errors import ArtifactError, some
 
 SAME_TIME = 0.002  # s; some containers count in milliseconds
@@ -172,6 +173,16 @@ def write_meta(folder: str | os.PathLike[str], meta: VideoMeta) -> None:
 def stored_with_meta(folder: str | os.PathLike[str]) -> bool:
     """Whether ``frames.npy`` was written with ``video.json``. Otherwise there is none, or perhaps an outdated one."""
     return bool(_load(folder)[1])
+
+
+def frames_sha256(folder: Path) -> str:
+    """The hash that was written with ``frames.npy``; empty if it is missing or unreadable."""
+    try:
+        return _load(folder)[1] or _load(folder, EXTRACTED)[1]
+    except ArtifactError as error:
+        if is_transient(error):
+            raise
+        return ""
 
 
 def load_meta(folder: str | os.PathLike[str]) -> VideoMeta:

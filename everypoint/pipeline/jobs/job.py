@@ -17,11 +17,10 @@ from everypoint import __version__
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.locks import remove, take, wait_for
 from everypoint.base.artifacts.read_errors import is_damage, is_transient
-from everypoint.base.artifacts.runs import edits, events, fit_link
+from everypoint.base.artifacts.runs import events, fit_link, removal
 from everypoint.base.artifacts.runs.heartbeat import beating, lock_path, wait_for_silence
+from everypoint.base.artifacts.runs.records import Records
 from everypoint.base.artifacts.runs.result import documented_path, final_failure_path, record_path
-from everypoint.base.artifacts.runs.set_aside import remove as remove_path
-from everypoint.base.artifacts.runs.set_aside import set_aside_damaged
 from everypoint.base.host import progress
 from everypoint.base.numerics import first_use
 from everypoint.config.extensions.failures import plugin_failure
@@ -121,7 +120,7 @@ def run(job: Job, work: Callable[[], None]) -> None:
 def _cleaning(job: Job, log: Path) -> Iterator[None]:
     """Remove old temporary files beside the outputs before a stage runs.
 
-    Also set aside results among its inputs that it refuses as damaged: the next run makes them again.
+    Also remove results among its inputs that it refuses as damaged: the next run makes them again.
     """
     for folder in {path.parent for path in job.outputs}:
         atomic.sweep_stale(folder)
@@ -138,10 +137,9 @@ def _cleaning(job: Job, log: Path) -> Iterator[None]:
             raise ArtifactError(
                 f"{refused[0]} cannot be read", error.why, "it may be intact, so it was kept"
             ) from error
-        for path in (path for path in refused if documented_path(path) != path):
-            remove_path(documented_path(path))  # a link to the same bytes
-        places = [set_aside_damaged(path, documented_path(path)) for path in refused]
-        cure = f"it was moved to {places[0].parent}, so run again to make a new one"
+        folders = filter(Path.is_dir, refused)  # of which only the damaged files are worth keeping
+        removal.remove([*refused, *map(documented_path, refused)], Records.of(*folders), root=log.parents[1])
+        cure = "it was removed from the results, so run again to make a new one"
         raise ArtifactError(error.what, error.why, cure) from error
 
 
@@ -186,7 +184,7 @@ def _start(log: Path, name: str) -> None:
     )
     logger.setLevel(logging.DEBUG)
     logging.captureWarnings(True)
-    edits.logger.handlers[:] = [_Notices()]
+    removal.logger.handlers[:] = [_Notices()]
     logging.raiseExceptions = False  # else a full disk prints a traceback for every line of the log
     place = slurm.describe() or f"process {os.getpid()}"
     logger.info("%s, everypoint %s, %s", name, __version__, place)

@@ -8,15 +8,16 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from everypoint.applications.report.collect import collect
-from everypoint.base.artifacts.runs.edits import move_edits_aside
-from everypoint.base.artifacts.runs.key import KEY_FILE, files_in, load_key
+from everypoint.base.artifacts.runs.key import KEY_FILE, load_key
+from everypoint.base.artifacts.runs.records import Records
+from everypoint.base.artifacts.runs.removal import move_edits_aside, remove
 from everypoint.errors import EverypointError, ResourceError, ends_with_a_sentence
 from everypoint.pipeline.plan.plan import Plan
-from everypoint.pipeline.plan.report_files import save_edits, writing_report
+from everypoint.pipeline.plan.report_files import save_report_edits, writing_report
 from everypoint.pipeline.plan.rules import report_key
 from everypoint.pipeline.stages import report
 from everypoint.pipeline.stages.framework.declaration import Step
-from everypoint.pipeline.stages.framework.keyed import CHECKED_WHEN_READ, is_stored
+from everypoint.pipeline.stages.framework.keyed import is_stored
 from everypoint.pipeline.stages.framework.publishing import keep, publish
 
 logger = logging.getLogger(__name__)
@@ -43,11 +44,24 @@ def fill_store(plan: Plan, *, before_deleting: bool) -> None:
 def save_all_edits(plan: Plan) -> None:
     """Move aside the files that Snakemake's ``--delete-all-output`` would delete, although no run has written them."""
     for video in map(plan.video, plan.videos.all_parts()):
-        for job in (job for step in video.steps.values() if step.stage.is_published for job in step.jobs()):
-            folder = Path(plan.places.documented(job))
-            names = set(job.stage.outputs or files_in(folder, ["*"])) - {CHECKED_WHEN_READ}
-            move_edits_aside(folder, names, load_key(folder / KEY_FILE), root=Path(video.results))
-    save_edits(Path(plan.results), plan.report_files)
+        for job in (job for step in video.steps.values() for job in step.jobs()):
+            if job.stage.is_published:
+                _save_edited_outputs(job, Path(plan.places.documented(job)))
+            save_edits_of(plan, job)
+    save_report_edits(plan)
+
+
+@ends_with_a_sentence()
+def save_edits_of(plan: Plan, job: Step) -> None:
+    """Move aside what no run has written among the outputs of a job, which Snakemake deletes before it starts."""
+    folder = Path(plan.places.folder(job))
+    if (key := load_key(folder / KEY_FILE)) is None or key.files:  # else they are those of a killed try
+        _save_edited_outputs(job, folder)
+
+
+def _save_edited_outputs(job: Step, folder: Path) -> None:
+    if outputs := [folder / name for name in job.stage.outputs or [""] if (folder / name).exists()]:
+        move_edits_aside(outputs, Records.of(folder), root=Path(job.video.results))
 
 
 def forget_failures(plan: Plan) -> None:
@@ -56,9 +70,8 @@ def forget_failures(plan: Plan) -> None:
         if records := list(Path(video.results, "logs").glob("*.error.json")):
             jobs = (job for step in video.steps.values() for job in step.jobs())
             undone = {log_name(job) for job in jobs if not plan.places.is_available(job)}
-            for path in records:
-                if path.name.removesuffix(".error.json") not in undone:
-                    path.unlink(missing_ok=True)
+            solved = (path for path in records if path.name.removesuffix(".error.json") not in undone)
+            remove(solved, root=Path(video.results))
 
 
 def log_name(step: Step) -> str:
@@ -81,21 +94,17 @@ def publish_finished(plan: Plan, steps: Iterable[Step]) -> None:
 def write_report(plan: Plan) -> None:
     """The job of the rule report."""
     results, made = Path(plan.results), plan.all_made()
-    with writing_report(results, plan.report_files, report_key(plan).digest):
+    with writing_report(plan, report_key(plan).digest):
         report.run(results, made, plan.report_presets(), plan.config.report, plan.streamed_sources(), plan.experiment)
 
 
 def write_partial_report(plan: Plan) -> None:
-    """The report of what a run with failures has finished. Nothing is raised, since that would hide the failure.
-
-    ``summary.json`` goes, so that the rule makes the report again once every video is done.
-    """
+    """The report of what a run with failures has finished. Nothing is raised, since that would hide the failure."""
     if not plan.videos.entries:
         return
     results = Path(plan.results)
     try:
-        with writing_report(results, plan.report_files):
-            (results / "report" / "summary.json").unlink(missing_ok=True)
+        with writing_report(plan):
             found = collect(results, plan.all_made(), plan.report_presets(), plan.streamed_sources())
             report.write(results, found, plan.report_presets(), plan.config.report, plan.experiment)
     except EverypointError as error:

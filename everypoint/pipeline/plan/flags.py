@@ -3,7 +3,8 @@
 from argparse import Namespace
 from typing import Any
 
-from everypoint.errors import ConfigError, ends_with_a_sentence
+from everypoint.errors import ConfigError, ends_with_a_sentence, some
+from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.plan.rule_names import our_name
 
 NO_OUTPUTS = "with shards, Snakemake knows neither the clips nor their files"
@@ -36,6 +37,16 @@ def _check_selection_of_shards(arguments: Namespace) -> None:
     for name in ("until", "omit_from", "targets"):
         if stages := set(map(our_name, getattr(arguments, name))) - {"", "tracks", "report"}:
             raise ConfigError(f"the stage {min(stages)} cannot be selected", why, "name tracks or report")
+
+
+@ends_with_a_sentence()
+def check_until(arguments: Namespace | None, plan: Plan) -> None:
+    """End the process if ``--until`` names a stage of shots that are not known yet. Snakemake would drop their jobs."""
+    if arguments and set(map(our_name, arguments.until or ())) - {"", "shots", "report"}:
+        videos = plan.videos
+        if unknown := [name for name in videos.entries if videos.is_split(name) and videos.parts(name) == [name]]:
+            why = f"frames.on_cut is split, and the shots of {some(unknown, 2)} are not known yet"
+            raise _refusal("until", why, "first run with --until shots")
 
 
 @ends_with_a_sentence()

@@ -16,8 +16,9 @@ from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import ConfigError, ResourceError, ends_with_a_sentence
 from everypoint.pipeline.plan.make import CACHE, make_plan
 from everypoint.pipeline.plan.plan import Plan
+from everypoint.pipeline.stages.framework.trial import RUN_VARIABLE
 
-VARIABLE = "EVERYPOINT_FROZEN_RUN"  # has the file's path
+VARIABLE = RUN_VARIABLE  # has the file's path
 
 
 class FrozenRun(NamedTuple):

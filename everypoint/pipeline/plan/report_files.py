@@ -1,57 +1,60 @@
-"""Tracks which files of the report a run has written, so that edited ones are moved aside before they are replaced."""
+"""Which files of the report a run replaces or withdraws. Those of other experiments stay in their folders."""
 
 import contextlib
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
+from everypoint.applications.report.experiment_files import FOLDER as EXPERIMENTS
 from everypoint.applications.report.experiment_tables import FILES
-from everypoint.base.artifacts.runs.edits import WRITTEN, move_edits_aside, recorded_hashes
-from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
+from everypoint.base.artifacts.runs.records import UNFINISHED
 from everypoint.base.artifacts.runs.result import SCORES_FILE
+from everypoint.base.artifacts.runs.rewriting import RewrittenFiles
+from everypoint.pipeline.plan.plan import Plan
 
-FOLDER = "report"
-NO_REPORT = "unfinished"  # the digest in the key file of a report that is missing, or shows a run with failures
+SUMMARY = "report/summary.json"
 
 
-def save_edits(results: Path, names: Iterable[str]) -> None:
-    """Move aside those of these files and of an experiment's tables that are edited."""
-    key = load_key(results / FOLDER / KEY_FILE)
-    move_edits_aside(results, [*names, *FILES], key, root=results / FOLDER)
+def report_of(results: str | Path) -> RewrittenFiles:
+    """The files of all reports in a folder of results."""
+    return RewrittenFiles(Path(results), Path(results, "report"))
+
+
+def save_report_edits(plan: Plan) -> None:
+    """Move aside the edited ones of the files that the run's report replaces."""
+    report_of(plan.results).save_edits(plan.report_files)
 
 
 @contextlib.contextmanager
-def writing_report(results: Path, names: Iterable[str], digest: str = NO_REPORT) -> Iterator[None]:
-    """Guard a block that writes these files. If it succeeds, the report gets this digest."""
-    save_edits(results, names := list(names))
-    _invalidate(results, ())
-    try:
+def writing_report(plan: Plan, digest: str = UNFINISHED) -> Iterator[None]:
+    """Guard a block that writes the report, and remove what only the former one had.
+
+    ``summary.json`` goes too. A report with failures does not write it, so the rule makes the report again.
+    """
+    names = plan.report_files
+    obsolete = {*_latest_files(plan), *_experiment_files(plan), *FILES}.difference(names)
+    with report_of(plan.results).writing(names, digest, obsolete=[*sorted(obsolete), SUMMARY]):
         yield
-    except BaseException:
-        digest = NO_REPORT
-        raise
-    finally:
-        key = _carrying_hashes(results, digest).with_files(
-            results, filter(lambda name: (results / name).is_file(), names)
-        )
-        key.save(results / FOLDER / KEY_FILE)
 
 
-def withdraw_report(results: Path) -> None:
-    """Delete the page and the tables of the last run. The folders of earlier experiments stay."""
-    if key := load_key(results / FOLDER / KEY_FILE):
-        names = [name for name in key.files if name.count("/") < 2]
-        save_edits(results, names)
-        _invalidate(results, [*names, SCORES_FILE])
+def withdraw_report(plan: Plan, digest: str, *, shows_outdated: bool) -> None:
+    """Mark the report as outdated unless it has this digest.
+
+    It is removed if it ``shows_outdated`` results. A table with a name of the user's choice goes in any case, because
+    it may be older than the last report.
+    """
+    report = report_of(plan.results)
+    if (key := report.key) is None or (key.digest == digest and not shows_outdated):
+        return
+    names = [*_latest_files(plan), SCORES_FILE] if shows_outdated else []
+    report.withdraw(names + (_experiment_files(plan) if shows_outdated or plan.config.table.name else []))
 
 
-def _invalidate(results: Path, names: Iterable[str]) -> None:
-    """Mark the report as outdated, and delete these files."""
-    _carrying_hashes(results, NO_REPORT).save(results / FOLDER / KEY_FILE)
-    for name in names:
-        (results / name).unlink(missing_ok=True)
+def _latest_files(plan: Plan) -> list[str]:
+    """The page and the tables of the last run."""
+    return sorted(name for name in report_of(plan.results).names if not name.startswith(f"{EXPERIMENTS}/"))
 
 
-def _carrying_hashes(results: Path, digest: str) -> Key:
-    """A key file that records the hashes of the existing files which earlier reports have written."""
-    written = recorded_hashes(load_key(results / FOLDER / KEY_FILE))
-    return Key(digest, options={WRITTEN: {sha: name for sha, name in written.items() if (results / name).exists()}})
+def _experiment_files(plan: Plan) -> list[str]:
+    """What runs have written into the folder of this run's experiment."""
+    folder = f"{EXPERIMENTS}/{plan.experiment['name']}/" if plan.experiment else None
+    return sorted(name for name in report_of(plan.results).names if folder and name.startswith(folder))

@@ -8,17 +8,16 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
-from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.locks import take
 from everypoint.base.artifacts.runs.heartbeat import RUN_LOCK as LOCK
 from everypoint.base.artifacts.runs.heartbeat import beating
+from everypoint.base.artifacts.runs.removal import remove
 from everypoint.base.artifacts.runs.run_options import save_run_options
 from everypoint.data.video.sources.recorded import SOURCES, RecordedSource, read_sources, write_sources
 from everypoint.dataset import layout
 from everypoint.errors import InputError, ResourceError, ends_with_a_sentence
 from everypoint.pipeline.plan.plan import Plan
 
-PLANNED = ".planned.json"  # the keys of the intermediate results of the last run, which `everypoint clean` keeps
 HEADER = "# The configuration of the last `everypoint run`; the next one replaces this file.\n"
 MADE = ("report.html", "metrics.csv", "report")  # beside the videos' folders
 OTHER = "name another folder for the results"
@@ -35,10 +34,6 @@ def open_results(plan: Plan) -> None:
     lock_results(folder)
     claim(plan)
     save_run_options(folder, plan.config)
-    steps = (step for video in plan.videos.all_parts() for step in plan.video(video).steps.values())
-    intermediates = {plan.places.key(step).digest for step in steps if step.stage.per == "method"}
-    if intermediates or (folder / PLANNED).exists():
-        atomic.write_json(folder / PLANNED, sorted(intermediates))
 
 
 def lock_results(folder: Path) -> None:
@@ -55,6 +50,17 @@ def check_results(folder: Path, *written: str, sharded: bool) -> None:
         check_ours(folder, (*written, *(layout.MADE if sharded else MADE)))
     elif not sharded:
         raise InputError(f"{folder} has the results of a run with shards", cure=f"add --shard-size N, or {OTHER}")
+
+
+def config_file(folder: Path, *, sharded: bool) -> Path:
+    """Where ``everypoint run`` writes its configuration. A data set hides it, since it names its author's folders."""
+    if sharded:
+        remove([folder / "config.yaml"], _has_header, root=folder)  # of an earlier release
+    return folder / (".config.yaml" if sharded else "config.yaml")
+
+
+def _has_header(path: Path) -> bool:
+    return path.is_file() and path.read_bytes().startswith(HEADER.encode())
 
 
 def claim(plan: Plan) -> None:
@@ -109,7 +115,7 @@ def check_ours(folder: Path, names: Sequence[str]) -> None:
         return
     for name in names:
         path = folder / name
-        if path.exists() and not (path.is_file() and path.read_bytes().startswith(HEADER.encode())):
+        if path.exists() and not _has_header(path):
             raise InputError(f"{path} would be overwritten", "everypoint did not make it", OTHER)
 
 

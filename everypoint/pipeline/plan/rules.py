@@ -261,7 +261,9 @@ class Rules:
         paths = [f"{plan.results}/{name}" for name in plan.report_files]
         if not (self._workflow.is_main_process and any(map(os.path.exists, paths))):
             return []
-        is_current = all(map(self.has_shots, plan.videos.entries)) and self._has_report()
+        if not (has_shots := all(map(self.has_shots, plan.videos.entries))) and not self.selection.describes:
+            self._workflow.dag.forcefiles.update(paths)  # Snakemake compares no times while a checkpoint is to come
+        is_current = has_shots and self._has_report()
         if is_current and not self.selection.describes:
             is_current = not any(self.products(video, outdated=True) for video in plan.videos.entries)
         return [] if is_current else self._newer_than(paths)

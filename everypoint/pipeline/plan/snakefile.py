@@ -8,7 +8,7 @@ from everypoint.base.artifacts.runs.fit_link import remove_stale_links
 from everypoint.config.shards import has_shards
 from everypoint.data.assets.datasets import downloads_allowed
 from everypoint.errors import ResourceError
-from everypoint.pipeline.plan import changes, driver, finishing, flags, frozen, settings, withdrawal
+from everypoint.pipeline.plan import changes, driver, finishing, flags, frozen, recording, settings, withdrawal
 from everypoint.pipeline.plan.advice import advise, recommend_shards
 from everypoint.pipeline.plan.cluster.bundles import share_gpus
 from everypoint.pipeline.plan.cluster.requests import fit_requests
@@ -29,12 +29,12 @@ from everypoint.pipeline.plan.patches.provenance import leave_reruns_to_keys
 from everypoint.pipeline.plan.patches.until import patch_until_and_omit_from
 from everypoint.pipeline.plan.patches.wildcards import release_wildcards
 from everypoint.pipeline.plan.plan import Plan
-from everypoint.pipeline.plan.report_files import save_edits
+from everypoint.pipeline.plan.report_files import save_report_edits
 from everypoint.pipeline.plan.resources.estimate import warn_of_disk
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.resources.placement import is_for_a_cluster
 from everypoint.pipeline.plan.results import hold_lock, open_results
-from everypoint.pipeline.plan.rule_names import register_rules
+from everypoint.pipeline.plan.rule_names import register_rules, rule_of
 from everypoint.pipeline.plan.rules import Rules
 from everypoint.pipeline.plan.shards.workflow import ShardRun, checked_plan_of_shards, needs_of
 from everypoint.pipeline.plan.weights import fetch_weights, finding_optional_weights
@@ -75,6 +75,8 @@ def load_plan(workflow: Any) -> tuple[Plan, Needs, Rules]:
     plan, needs, rules = _loaded[id(workflow)]
     workflow.register_pathvars(results=plan.results)
     settings.check_paths(workflow, plan.results)
+    if is_first and not has_shards(keys):  # on a cluster, the node deletes the outputs of its job
+        protect_outputs(lambda job: _save_edits(rules, job))
     if is_first and workflow.is_main_process:
         _prepare_driver(workflow, rules, keys, source, is_module=is_module)
     elif is_first:
@@ -114,14 +116,21 @@ def _prepare_driver(workflow: Any, rules: Rules, keys: dict[str, Any], source: s
     around_the_jobs(workflow, start, end)
     if not has_shards(keys):
         before_planning()
+        flags.check_until(arguments, plan)
         recommend_shards(plan)  # now, because Snakemake will take minutes to plan so many
         deletes = bool(arguments and arguments.delete_all_output and not arguments.dryrun)
         if deletes or runs_jobs():
             finishing.fill_store(plan, before_deleting=deletes)
         if deletes:
             finishing.save_all_edits(plan)
-        protect_outputs(lambda: save_edits(Path(plan.results), plan.report_files))
         announce.announce_jobs(workflow, rules)
+
+
+def _save_edits(rules: Rules, job: Any) -> None:
+    if rule_of(job) == "report":
+        save_report_edits(rules.plan)
+    elif rule_of(job) and job.wildcards.get("key"):
+        finishing.save_edits_of(rules.plan, rules.step(job.wildcards))
 
 
 def _share_gpus(scheduler: Any, plan: Plan) -> None:
@@ -159,7 +168,8 @@ def start_run(workflow: Any, needs: Needs) -> None:
     plan, _, rules = _loaded[id(workflow)]
     steps, coming = list(announce.steps_of(workflow, rules)), announce.coming(workflow, rules)
     open_results(plan)
-    JobRecord(workflow.dag, Path(plan.results))
+    record = recording.record_plan(plan)
+    JobRecord(workflow.dag, Path(plan.results), after_checkpoint=lambda: recording.record_new_shots(plan, record))
     remove_stale_links(Path(plan.results))
     finishing.forget_failures(plan)
     changes.tell(announce.changes_of(workflow, rules))
@@ -170,6 +180,5 @@ def start_run(workflow: Any, needs: Needs) -> None:
     fetch_weights(plan, {(step.stage.name, step.name) for step in steps if not rules.restores(step)})
     warn_of_disk(plan, coming)
     advise(needs, coming)
-    withdrawal.save_edited_intermediates(plan, steps)
-    withdrawal.withdraw_outdated(plan, plan.videos.all_parts())
+    withdrawal.withdraw_outdated(plan, record)
     closing_summary.follow(workflow, rules)

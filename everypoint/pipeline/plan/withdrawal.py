@@ -5,90 +5,125 @@ The results stay in their keyed folders and in the store, from which they return
 
 import contextlib
 import os
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
+from typing import NamedTuple
 
-from everypoint.base.artifacts.runs.edits import move_edits_aside
-from everypoint.base.artifacts.runs.key import KEY_FILE, load_key
+from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
+from everypoint.base.artifacts.runs.plan_record import PlanRecord
+from everypoint.base.artifacts.runs.records import Records
+from everypoint.base.artifacts.runs.removal import move_edits_aside
 from everypoint.errors import ends_with_a_sentence
 from everypoint.pipeline.plan.plan import Plan, PlannedVideo
+from everypoint.pipeline.plan.recording import former_shots
 from everypoint.pipeline.plan.report_files import withdraw_report
-from everypoint.pipeline.stages.framework.declaration import Stage, Step, all_stages, stage_named
+from everypoint.pipeline.plan.rules import report_key
+from everypoint.pipeline.stages.framework.declaration import Stage, Step, all_stages
 from everypoint.pipeline.stages.framework.keyed import owner_of
+from everypoint.pipeline.stages.framework.keys import frames_for
 from everypoint.pipeline.stages.framework.publishing import retire_all, withdraw
 
 
+class Published(NamedTuple):
+    """A finished result in its documented folder."""
+
+    stage: Stage
+    preset: str  # empty for a result of the whole video
+    folder: Path
+    key: Key
+
+
 @ends_with_a_sentence()
-def withdraw_outdated(plan: Plan, videos: Iterable[str]) -> None:
-    """Withdraw the outdated results of these videos or shots, and the report if it shows any. Move edits aside."""
-    existing = (plan.video(name) for name in videos if os.path.isdir(f"{plan.results}/{name}"))
-    if sum(_withdraw_of_video(plan, video) for video in existing):
-        withdraw_report(Path(plan.results))
+def withdraw_outdated(plan: Plan, record: PlanRecord) -> None:
+    """Withdraw the outdated results of the run's videos and their shots, and the report if it shows any."""
+    existing = (plan.video(name) for name in record.last if os.path.isdir(f"{plan.results}/{name}"))
+    count = sum(_withdraw_of_video(plan, video, record) for video in existing)
+    of_shots = [result for shot in former_shots(plan) for result in _published_in(Path(plan.results, shot))]
+    for result in of_shots:
+        withdraw(result.stage, result.folder, plan.store)
+    withdraw_report(plan, report_key(plan).digest, shows_outdated=bool(count or of_shots))
 
 
 @ends_with_a_sentence()
 def withdraw_at_the_end(plan: Plan, unfinished: Iterable[Step]) -> None:
-    """Withdraw what could not be judged at the start: results of shots, and keyless files that no job has replaced."""
-    for shot in (
-        shot for name in filter(plan.videos.is_split, plan.videos.entries) for shot in plan.videos.parts(name)
-    ):
-        _withdraw_of_video(plan, plan.video(shot))
+    """Withdraw what could not be judged at the start: files without a key that no job has replaced."""
     for step in (step for step in unfinished if step.stage.is_published):
-        if (folder := Path(plan.places.documented(step))).is_dir() and not _is_keyed(folder):
+        if (folder := Path(plan.places.documented(step))).is_dir() and not _finished_key(folder):
             withdraw(step.stage, folder, plan.store)
 
 
-@ends_with_a_sentence()
-def save_edited_intermediates(plan: Plan, steps: Iterable[Step]) -> None:
-    """Move aside the edited files of the intermediate results that these steps are about to replace."""
-    for step in (step for step in steps if not step.stage.is_published):
-        if key := load_key((folder := Path(plan.places.folder(step))) / KEY_FILE):
-            move_edits_aside(folder, key.files, key, root=Path(step.video.results))
-
-
-def _is_keyed(folder: Path) -> bool:
-    return bool((key := load_key(folder / KEY_FILE)) and key.files)
-
-
-def _withdraw_of_video(plan: Plan, video: PlannedVideo) -> bool:
-    """Returns whether any result was outdated."""
-    jobs = [job for step in video.steps.values() if step.stage.is_published for job in step.jobs()]
-    unpublished = {Path(plan.places.documented(job)): job for job in jobs if not plan.places.is_published(job)}
-    outdated: dict[Path, Step] = {}
-    for folder, job in unpublished.items():
-        _mark_as_new(plan, job)
-        if (key := load_key(folder / KEY_FILE)) is None:  # publishing compares such files with the new ones
-            continue
-        if key.stands_for(plan.places.key(job)._replace(owner=owner_of(job))):
-            move_edits_aside(folder, key.files, key, root=Path(video.results))
-        else:
-            outdated[folder] = job
-    wanted = {plan.places.documented(job) for job in jobs}
-    abandoned = [place for place in _possibly_obsolete(plan, video, outdated.values()) if place[1] not in wanted]
-    for stage, name in abandoned:  # first, since only the outdated results tell that these are outdated too
-        withdraw(stage, Path(name), plan.store)
-        retire_all(stage, Path(name), plan.store)
+def _withdraw_of_video(plan: Plan, video: PlannedVideo, record: PlanRecord) -> bool:
+    """Returns whether any result was outdated. Those that depend on others go first, so a kill hides none."""
+    steps = (step for step in video.steps.values() if step.stage.is_published)
+    jobs = {Path(plan.places.documented(job)): job for step in steps for job in step.jobs()}
+    outdated = {folder: job for folder, job in jobs.items() if _is_outdated(plan, job, folder)}
+    presets = record.last[video.name]
+    replaced = {job.name for job in outdated.values() if job.stage.folder in ("frames", "tracks")}
+    others = list(_published_in(Path(video.results), without=jobs))
+    for result in others:
+        is_dropped = result.stage.name == "objects" or (result.stage.name == "export" and result.preset in presets)
+        if is_dropped or result.preset in replaced:  # no job will replace it
+            withdraw(result.stage, result.folder, plan.store)
+            retire_all(result.stage, result.folder, plan.store)
+    left_out = _outdated_of_left_out(plan, video, record, others)
+    for result in reversed(left_out):
+        withdraw(result.stage, result.folder, plan.store)
     for folder, job in outdated.items():
         withdraw(job.stage, folder, plan.store)
-    return bool(outdated)
+    return bool(outdated or left_out)
 
 
-def _possibly_obsolete(plan: Plan, video: PlannedVideo, outdated: Iterable[Step]) -> Iterator[tuple[Stage, str]]:
-    """Yield the published folders to remove if the plan no longer produces them.
+def _is_outdated(plan: Plan, job: Step, folder: Path) -> bool:
+    """Whether the documented folder of a job has another result. If it has the right one, edits are moved aside."""
+    if plan.places.is_published(job):
+        return False
+    _mark_as_new(plan, job)
+    if (key := load_key(folder / KEY_FILE)) is None:  # publishing compares such files with the new ones
+        return False
+    if not key.stands_for(plan.places.key(job)._replace(owner=owner_of(job))):
+        return True
+    move_edits_aside((folder / name for name in key.files), Records.of(folder), root=Path(job.video.results))
+    return False
 
-    These are exports and objects, and whatever was made from frames or tracks that are outdated now.
-    """
-    # A stage that runs per preset has a subfolder with its name. One that runs per video has the name "".
-    names = {step.name for step in outdated if step.stage.folder in ("frames", "tracks")}
-    stages = [stage for stage in all_stages().values() if stage.is_published and not stage.instead_of]
-    for stage in (stage for stage in stages if stage.name not in ("export", "shots")):
-        for name in names | ({""} if stage.name == "objects" else set()):
-            folder = f"{video.results}/{stage.folder}/{name}".removesuffix("/")
-            if bool(name) == (stage.per == "preset") and os.path.exists(f"{folder}/{stage.result}"):
-                yield stage, folder
-    for name in plan.runs_of(video.name):
-        for export in filter(_is_keyed, Path(video.results, "export", name).glob("[!.]*/")):
-            yield stage_named("export"), export.as_posix()
+
+def _outdated_of_left_out(
+    plan: Plan, video: PlannedVideo, record: PlanRecord, results: Iterable[Published]
+) -> list[Published]:
+    """The results of presets that the run leaves out, if it changes what they were made from. Inputs come first."""
+    entries, own = record.videos[video.name], record.last[video.name]
+    current = {"objects": ""} | {log: job.digest for preset in own for log, job in entries[preset].items()}
+    left_out = {preset: jobs for preset, jobs in entries.items() if preset not in own}
+    former = ((log, job) for jobs in left_out.values() for log, job in jobs.items() if job.shown)
+    changed = {job.digest for log, job in former if current.get(log, job.digest) != job.digest}
+    frames = plan.places.key(video.chain.description)
+
+    def reads_changed(result: Published) -> bool:
+        inputs, wanted = dict(result.key.parts.get("inputs", {})), [frames_for(result.stage, frames)]
+        return inputs.pop("frames", wanted) != wanted or any(changed.intersection(of) for of in inputs.values())
+
+    remaining, outdated = [result for result in results if result.preset in left_out], list[Published]()
+    while found := list(filter(reads_changed, remaining)):
+        changed.update(result.key.digest for result in found)
+        remaining = [result for result in remaining if result not in found]
+        outdated += found
+    return outdated
+
+
+def _published_in(video: Path, without: Collection[Path] = ()) -> Iterator[Published]:
+    """The finished results in the documented folders of a video, except those folders."""
+    names = set(os.listdir(video)) if video.is_dir() else ()
+    for stage in all_stages().values():
+        if stage.is_published and not stage.instead_of and stage.folder in names:
+            top = video / stage.folder
+            pattern = "[!.]*/[!.]*/" if stage.name == "export" else "[!.]*/"
+            for folder in top.glob(pattern) if stage.per == "preset" else [top]:
+                if folder not in without and (key := _finished_key(folder)):
+                    preset = folder.relative_to(top).parts[0] if stage.per == "preset" else ""
+                    yield Published(stage, preset, folder, key)
+
+
+def _finished_key(folder: Path) -> Key | None:
+    return key if (key := load_key(folder / KEY_FILE)) and key.files else None
 
 
 def _mark_as_new(plan: Plan, step: Step) -> None:

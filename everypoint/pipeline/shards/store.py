@@ -9,7 +9,6 @@ import collections
 import io
 import itertools
 import json
-import logging
 import os
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -18,18 +17,17 @@ from typing import Any, cast
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.journal import Journal, Record
 from everypoint.base.artifacts.read_errors import unless_damaged
-from everypoint.base.artifacts.runs.set_aside import set_aside_damaged
+from everypoint.base.artifacts.runs.removal import remove
 from everypoint.base.artifacts.stored_tracks import Tracks, load_tracks, stored_arrays
 from everypoint.dataset.clip_tables import SCHEMA, Row, read_table, result_key, write_table
 from everypoint.dataset.layout import DONE, UNFINISHED, Layout
+from everypoint.dataset.parquet import is_ours
 from everypoint.dataset.stage_tables import Columns, read_columns, stage_file, write_columns
 from everypoint.dataset.track_files import CLIPS_PER_FILE, keys_in, read_tracks, write_tracks
 from everypoint.pipeline.plan.shards.stored import is_modified, previous_path, stored_stages
 from everypoint.pipeline.stages.framework.declaration import all_stages
 
 KEEPS_TRACKS = "keeps_tracks"  # in the row of a try: if that fails, the clip keeps its finished tracks
-
-logger = logging.getLogger(__name__)
 
 
 class ShardStore:
@@ -76,9 +74,8 @@ class ShardStore:
                     del self.rows[row["name"]]
                 else:
                     self._take(self._journal.append(_own_columns(row), self._result(row)))
-            for stage in self._stages:
-                if self._files.pop((stage, part), None):
-                    _set_aside(self._path(stage, part))
+            stages = [stage for stage in self._stages if self._files.pop((stage, part), None)]
+            remove((self._path(stage, part) for stage in stages), root=self.results)
 
     # ------------------------------------------------------------------------------------------------ changes
 
@@ -129,11 +126,11 @@ class ShardStore:
             self.rows |= {row["name"]: row | {"part": part} for row in rows}
         rows = [self.rows[name] for name in names]
         if not rows:
-            self._table.unlink(missing_ok=True)
+            remove([self._table], is_ours, root=self.results)
         elif rows != self._published:
             write_table(self._table, rows)
         for file in self._files.keys() - used:
-            self._path(*file).unlink()
+            remove([self._path(*file)], is_ours, root=self.results)
             del self._files[file]
         self._published, self._journaled = rows, {}
         self._tidy_up()
@@ -172,8 +169,7 @@ class ShardStore:
                 os.utime(path, ns=(self._table.stat().st_mtime_ns,) * 2)
         # A killed job may have left temporary files, which another program's pattern *.parquet would match.
         for folder in (self._table.parent, *(self._path(stage, 0).parent for stage in self._stages)):
-            for temporary in folder.glob(f".{self._shard:05d}[.-]*.tmp.parquet"):
-                temporary.unlink(missing_ok=True)
+            remove(folder.glob(f".{self._shard:05d}[.-]*.tmp.parquet"), root=self.results)
 
     # ------------------------------------------------------------------------------------------------ reading
 
@@ -204,10 +200,5 @@ def _own_columns(row: Row) -> Row:
 
 def _read_or_set_aside(read: Callable[[Path], Any], path: Path) -> Any:
     if (content := unless_damaged(read, path)) is None:
-        _set_aside(path)
+        remove([path], root=path.parents[2])
     return content
-
-
-def _set_aside(path: Path) -> None:
-    results, name = path.parents[2], ".".join(path.parts[-3:])  # readers of Parquet take all files of their folder
-    logger.warning("%s is damaged, and was moved to %s", path, set_aside_damaged(path, results / name))

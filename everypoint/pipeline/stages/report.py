@@ -10,7 +10,6 @@ from everypoint import __version__
 from everypoint.applications.report.collect import collect
 from everypoint.applications.report.data import VideoReport
 from everypoint.applications.report.experiment import Experiment
-from everypoint.applications.report.experiment_tables import FILES
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.runs.result import Result
 from everypoint.config.sections import ReportOptions
@@ -43,8 +42,6 @@ def run(
     experiment: Mapping[str, Any] | None = None,
 ) -> None:
     """Write the page, the tables and the figures, and ``report/summary.json``, which lists what they show."""
-    for name in () if experiment else FILES:  # the table of an earlier run
-        (results / name).unlink(missing_ok=True)
     write(results, collect(results, made, presets, sources), presets, options, experiment)
     summary = {"everypoint": __version__, "presets": list(presets), "videos": list(made)}
     atomic.write_json(results / "report" / "summary.json", summary)

@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
-import shutil
 from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from everypoint.base.artifacts.runs.key import UNFINISHED
+from everypoint.base.artifacts.runs.removal import remove
 from everypoint.base.artifacts.stored_tracks import load_tracks, save_tracks, save_tracks_csv
 from everypoint.base.artifacts.video import load_meta
 from everypoint.config.cost import Cost
 from everypoint.config.trackers import PluginPreset, Preset
 from everypoint.data.video.sources.discover import Entry
+from everypoint.errors import ResourceError
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.objects import objects_in
 from everypoint.pipeline.clip.queries import load_request
@@ -69,7 +71,8 @@ def run(
     if table:
         save_tracks_csv(output.with_name("tracks.csv"), result)
     save_tracks(output, result)
-    shutil.rmtree(unfinished, ignore_errors=True)
+    with contextlib.suppress(ResourceError):  # the result is finished, and `clean` takes the rest
+        remove([unfinished], root=output.parent)
 
 
 def relabel(folder: Path, video: str, preset: str) -> None:

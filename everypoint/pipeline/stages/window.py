@@ -19,6 +19,8 @@ from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.long_tracks import Labels, labels_from
 from everypoint.base.artifacts.matches import holds_matches
 from everypoint.base.artifacts.runs.key import UNFINISHED
+from everypoint.base.artifacts.runs.records import Records
+from everypoint.base.artifacts.runs.removal import remove
 from everypoint.base.artifacts.stored_tracks import Tracks, save_tracks
 from everypoint.base.artifacts.video import VideoMeta, load_meta
 from everypoint.base.artifacts.window_models import name_of
@@ -86,7 +88,7 @@ def run(
         labels or optimize.labels_in(objects, video),
         start,
     )
-    shutil.rmtree(output, ignore_errors=True)
+    remove([output], Records.of(output), root=STAGE.video_folder(output))
     with atomic.atomic_path(output) as temporary:
         temporary.mkdir()
         for file in (*models, *(model.with_suffix(".jsonl") for model in models)):

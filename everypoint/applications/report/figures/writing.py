@@ -1,6 +1,5 @@
 """Draw each figure of an experiment, and write its files."""
 
-import contextlib
 import functools
 import logging
 import textwrap
@@ -14,12 +13,10 @@ from matplotlib.figure import Figure
 from everypoint.applications.report.data import VideoReport
 from everypoint.applications.report.experiment import Comparison, Experiment
 from everypoint.applications.report.figures import curves, pictures, scores
-from everypoint.applications.report.figures.catalogue import FORMATS, OF_VIDEOS, FigureName, chart_names, files_of
+from everypoint.applications.report.figures.catalogue import FORMATS, FigureName
 from everypoint.applications.report.figures.style import LETTERS_PER_INCH, RC, NoData, Style, printable
 from everypoint.base.artifacts import atomic
-from everypoint.data.video.datasets.registry import READERS
 from everypoint.errors import EverypointError
-from everypoint.evaluate import joints
 
 WITHOUT_DATE = {"pdf": {"CreationDate": None}, "svg": {"Date": None}}  # so that equal results give equal bytes
 OF_TABLE = {
@@ -40,10 +37,7 @@ OF_VIDEO = {
 def write_figures(
     folder: Path, videos: Sequence[VideoReport], tables: Sequence[Comparison], experiment: Experiment
 ) -> None:
-    """Write each figure of the experiment in both formats. One without data shows why it has none.
-
-    Figures that only an earlier experiment in this folder had are deleted. The user's own files stay.
-    """
+    """Write each figure of the experiment in both formats. One without data shows why it has none."""
     style = Style(experiment)
     logging.getLogger("fontTools").setLevel(logging.WARNING)  # it logs 60 lines per PDF
     with matplotlib.rc_context(matplotlib.rcParamsDefault | RC), warnings.catch_warnings():
@@ -57,7 +51,6 @@ def write_figures(
                 save = functools.partial(figure.savefig, format=suffix, metadata=WITHOUT_DATE[suffix])
                 atomic.write_with(folder / f"{name.stem}.{suffix}", save)
                 figure.set_layout_engine("none")  # the layout takes half of the time, and need not be repeated
-    _delete_others(folder, experiment.figure_names)
 
 
 def draw(name: FigureName, videos: Sequence[VideoReport], tables: Sequence[Comparison], style: Style) -> Figure:
@@ -78,15 +71,3 @@ def _notice(text: str, style: Style) -> Figure:
     lines = textwrap.fill(printable(text), round(0.9 * style.width * LETTERS_PER_INCH))
     figure.text(0.5, 0.5, lines, ha="center", va="center", color="#555555")
     return figure
-
-
-def _delete_others(folder: Path, names: Sequence[FigureName]) -> None:
-    """Delete the files of all figures that an experiment can have, except for these."""
-    modes, pictured = ["first", "strided", joints.MODE, *READERS], list(folder.glob("videos/*/"))
-    possible = chart_names(modes, fits=True, scores_fits=True, filters=True)
-    possible += [FigureName(kind, path.name) for path in pictured for kind in OF_VIDEOS]
-    for file in files_of(set(possible) - set(names)):
-        (folder / file).unlink(missing_ok=True)
-    for path in pictured:
-        with contextlib.suppress(OSError):  # it still has files
-            path.rmdir()

@@ -12,9 +12,10 @@ from typing import Any, NamedTuple
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import fingerprint_of, sha256_of
 from everypoint.base.artifacts.read_errors import is_transient, retried
+from everypoint.base.artifacts.runs import removal
 from everypoint.base.host import system
 
-KEY_FILE = ".key.json"
+KEY_FILE = removal.KEY_FILE
 UNFINISHED = "unfinished-"  # precedes the key in the name of a folder of checkpoints
 EARLIER = "earlier-"  # begins the name under which the store keeps a result without a key
 DIGITS = 20
@@ -75,10 +76,11 @@ def load_key(path: str | os.PathLike[str]) -> Key | None:
         return None
     is_typed = all(map(isinstance, key, (str, Mapping, Mapping, str, Mapping, float)))
     # A key file may come from someone else, and its names become paths.
-    return key if is_typed and key.digest.replace("-", "").isalnum() and all(map(_stays_inside, key.files)) else None
+    return key if is_typed and key.digest.replace("-", "").isalnum() and all(map(stays_inside, key.files)) else None
 
 
-def _stays_inside(name: str) -> bool:
+def stays_inside(name: str) -> bool:
+    """Whether a name from a key file leads to a path within its folder."""
     has_drive = system.WINDOWS and ":" in name
     return not (name.startswith(("/", "\\")) or has_drive or ".." in name.replace("\\", "/").split("/"))
 

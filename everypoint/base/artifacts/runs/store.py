@@ -18,6 +18,7 @@ from pathlib import Path
 from everypoint.base.artifacts import atomic, locks
 from everypoint.base.artifacts.folder import fingerprint_of, sha256_of
 from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
+from everypoint.base.artifacts.runs.removal import remove
 from everypoint.base.host import system
 from everypoint.config.paths import with_variables
 from everypoint.errors import ArtifactError, ConfigError, ResourceError
@@ -26,7 +27,7 @@ DEFAULT = ".store"  # in the folder of results
 ENTRIES = "keys"  # so that no pattern for results, such as */tracks/*/tracks.npz, matches an entry
 USERS = "users"  # the folder with one file per results folder that uses the store
 REPLACED = "shards"  # the folder with the tracks that runs with shards have replaced or removed
-LINK_BYTES = 64 * 10**6  # from which an intermediate result is linked instead of copied
+LINK_BYTES = 64 * 10**6  # from which an intermediate result or a set of dense tracks is linked instead of copied
 FILE_PERMISSIONS = 0o666  # the bits of the root's mode that files get
 READ_ONLY = (errno.EROFS, errno.EACCES)
 
@@ -113,7 +114,8 @@ class Store:
                 raise ResourceError(f"cannot replace {entry}", why, "ask its owner to check its permissions") from error
             raise atomic.disk_error(entry, error) from error
         finally:
-            shutil.rmtree(temporary, ignore_errors=True)
+            with contextlib.suppress(ResourceError, OSError):
+                remove([temporary], root=self.root)
         return True
 
     def copy_out(self, stage: str, digest: str, folder: Path, *, may_link: bool = False) -> Key | None:

@@ -9,27 +9,29 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from everypoint.base.artifacts.atomic import disk_error
+from everypoint.base.artifacts.read_errors import os_error_behind
 from everypoint.base.artifacts.runs import run_options
-from everypoint.base.artifacts.runs.key import DIGITS, EARLIER, KEY_FILE, UNFINISHED, load_key
+from everypoint.base.artifacts.runs.key import DIGITS, EARLIER, KEY_FILE, load_key
+from everypoint.base.artifacts.runs.plan_record import PlanRecord
+from everypoint.base.artifacts.runs.records import Records
+from everypoint.base.artifacts.runs.removal import classify, files_below, remove
 from everypoint.base.artifacts.runs.result import KEYED
 from everypoint.base.artifacts.runs.scratch import remove_abandoned
-from everypoint.base.artifacts.runs.set_aside import FOLDER, remove
-from everypoint.base.artifacts.runs.store import REPLACED, USERS, Store
+from everypoint.base.artifacts.runs.store import ENTRIES, REPLACED, USERS, Store
 from everypoint.base.host.progress import amount
 from everypoint.data.video.cache import recall
 from everypoint.dataset.assignment import Assignment
 from everypoint.dataset.layout import is_dataset
 from everypoint.errors import InputError, ResourceError, shown, some
-from everypoint.interfaces.commands.run.unused_files import decoded_frames, former_intermediates
+from everypoint.interfaces.commands.run.unused_files import STORED, abandoned_work, decoded_frames, former_intermediates
 from everypoint.pipeline.plan.results import SOURCES, check_free
-from everypoint.pipeline.stages.framework.declaration import all_stages
 
-STORED = sorted({stage.folder for stage in all_stages().values() if stage.stored})
 DEPTH = 3  # of the deepest folder of a result's files: VIDEO/STAGE/KEY
-SET_ASIDE = (FOLDER, ".previous")  # earlier releases wrote the second
+SET_ASIDE = (".damaged", ".previous")  # by earlier releases
 KEY_NAME = re.compile(rf"[0-9a-f]{{{DIGITS}}}(-|$)|.*-replaced-")
 PATHS_SHOWN = 20
+
+type Links = dict[tuple[int, int], int]  # how many hard links a file has left, by its device and inode
 
 
 class Unused(NamedTuple):
@@ -64,8 +66,9 @@ def clean(folder: Path, *, dry_run: bool = False, earlier: bool = False, frames:
     if irreplaceable and not earlier:
         unused = [item for item in unused if item not in irreplaceable]
         notes.append(f"Models of earlier releases stay ({len(irreplaceable)}). Add --earlier to delete them too.")
-    counted: set[tuple[int, int]] = set()
-    sizes = {item: size for item in unused if (size := _delete(item, notes, counted, dry_run=dry_run)) is not None}
+    links: Links = {}
+    freed = ((item, _delete(item, folder, notes, links, dry_run=dry_run)) for item in unused)
+    sizes = {item: size for item, size in freed if size is not None}
     if not dry_run:
         remove_abandoned()
         if any(item.kind == "replaced tracks" for item in sizes) and (assignment := Assignment.load(folder)).removed:
@@ -96,23 +99,17 @@ def _stores_of(results: Path) -> list[Store]:
 
 
 def _in_results(results: Path, stores: list[Store], notes: list[str], *, frames: bool) -> Iterator[Unused]:
-    """Damaged files, replaced tracks of shards, former intermediate results, frames, and abandoned checkpoints."""
+    """What was set aside, replaced tracks of shards, former intermediate results, frames, and abandoned work."""
     if _is_running(results):
         notes.append(f"A run is using {shown(results)}, so its checkpoints and what it has set aside stay.")
         return
     store, foreign = stores[-1] if stores else Store.of(results), set()
-    wanted = dict(store.users()).get(results.resolve(), set())
+    record = PlanRecord.load(results)
     found = [Unused("replaced tracks", Store.of(results).root / REPLACED)]
     for pattern in ("[!.]*/" * depth + name for depth in range(DEPTH + 1) for name in SET_ASIDE):
         found += [Unused("set aside", path) for path in results.glob(pattern)]
-    for stage in STORED:
-        for pattern in (f"{UNFINISHED}*", "*.unfinished", "checkpoints", ".*.partial"):
-            for path in (path for keyed in ("", ".*/") for path in results.glob(f"[!.]*/{stage}/*/{keyed}{pattern}")):
-                key = load_key(path.with_name(KEY_FILE)) if pattern == "checkpoints" else None
-                digest = key.digest if key else path.name.removeprefix(UNFINISHED)
-                if digest not in wanted and not (wanted and pattern == ".*.partial" and _has_wanted(path, wanted)):
-                    found.append(Unused("unfinished work", path, store, stage, digest))
-    found += [Unused(f"unused results of {stage}", path) for stage, path in former_intermediates(results)]
+    found += [Unused("unfinished work", path, store, of, key) for of, key, path in abandoned_work(results, record)]
+    found += [Unused(f"unused results of {stage}", path) for stage, path in former_intermediates(results, record)]
     files = [Unused("decoded frames", path) for path in decoded_frames(results, every=frames)]
     for item in (*(item for item in found if item.path.is_dir()), *files):
         if boundary := _boundary(results, item.path):
@@ -121,11 +118,6 @@ def _in_results(results: Path, stores: list[Store], notes: list[str], *, frames:
             yield item
     if foreign:
         notes.append(f"Links and other folders of results are left alone: {some(sorted(foreign), 3)}.")
-
-
-def _has_wanted(partial: Path, wanted: set[str]) -> bool:
-    """Whether the last run may still want the part of flows that is being collected in a folder."""
-    return any(key.endswith(f"-{partial.name.split('.')[1]}") for key in wanted)
 
 
 def _boundary(results: Path, folder: Path) -> Path | None:
@@ -152,7 +144,7 @@ def _in_store(store: Store, doomed: set[Path], notes: list[str]) -> Iterator[Unu
     for stage, path in folders:
         is_partial = path.name.endswith(".partial")
         digest = path.name.split(".")[1] if is_partial else path.name
-        is_entry = KEY_NAME.match(digest) or os.path.exists(path / KEY_FILE)  # a killed clean has removed that file
+        is_entry = KEY_NAME.match(digest) or os.path.exists(path / KEY_FILE)
         if (is_partial or (is_entry and digest not in used)) and not (path.is_symlink() or path.parent.is_symlink()):
             yield Unused("unfinished work" if is_partial else f"unused results of {stage}", path, store, stage, digest)
 
@@ -171,29 +163,42 @@ def _shown_keys(folder: Path, doomed: set[Path], depth: int = DEPTH + 1) -> Iter
             yield from _shown_keys(path, doomed, depth - 1)
 
 
-def _delete(item: Unused, notes: list[str], counted: set[tuple[int, int]], *, dry_run: bool) -> int | None:
-    """Delete something unless a job is using it. Returns the bytes of those of its files that are not ``counted``."""
+def _delete(item: Unused, folder: Path, notes: list[str], links: Links, *, dry_run: bool) -> int | None:
+    """Remove something unless a job is using it. Returns the bytes that the disk gets back, or None if nothing goes."""
     store = None if dry_run else item.store
     with store.locked(item.stage, item.digest, wait=False) if store else contextlib.nullcontext(True) as is_free:
         if not is_free:
             return None
+        root, records = _root_of(item, folder), Records.below(item.path if item.path.is_dir() else item.path.parent)
         try:
-            files = [path for path in (item.path, *item.path.rglob("*")) if path.is_file()]
-            by_inode = {(status.st_dev, status.st_ino): status.st_size for status in map(os.stat, files)}
-            size = sum(by_inode[inode] for inode in by_inode.keys() - counted)  # hard links share their bytes
-            counted |= by_inode.keys()
-            if not dry_run:
-                for key in (path for path in files if path.name == KEY_FILE):
-                    key.unlink(missing_ok=True)  # first, so that no run takes the rest for a result
-                remove(item.path)
+            statuses = {path: path.lstat() for path in files_below([item.path])}
+            if dry_run:  # which reads no content
+                deleted, _ = classify([item.path], records.has_name, root=root)
+            else:
+                deleted = remove([item.path], records, root=root)
         except FileNotFoundError:  # its job has just finished with it
             return None
-        except PermissionError:
+        except (PermissionError, ResourceError) as error:
+            if not isinstance(os_error_behind(error), PermissionError):
+                raise
             notes.append(f"You may not delete {shown(item.path)}.")
             return None
-        except OSError as error:
-            raise disk_error(item.path, error) from error
-    return size
+    return sum(_freed(statuses[path], links) for path in deleted if path in statuses) if deleted else None
+
+
+def _root_of(item: Unused, folder: Path) -> Path:
+    """Where the folder ``edited`` of an item belongs: into that of its video, of the results, or of a shared store."""
+    if item.store and not item.path.is_relative_to(folder):
+        return item.store.root
+    video, *inner = item.path.relative_to(folder).parts
+    return folder / video if inner and not video.startswith(".") and video != ENTRIES else folder
+
+
+def _freed(status: os.stat_result, links: Links) -> int:
+    """The size of a file if this was its last hard link."""
+    inode = status.st_dev, status.st_ino
+    links[inode] = links.get(inode, status.st_nlink) - 1
+    return 0 if links[inode] else status.st_size
 
 
 def _listing(folder: Path, sizes: dict[Unused, int], *, dry_run: bool) -> list[str]:

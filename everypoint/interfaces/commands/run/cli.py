@@ -22,7 +22,8 @@ def register(subparsers: argparse._SubParsersAction) -> None:
     run = subparsers.add_parser(
         "run",
         help="track a video, or every video in a folder",
-        description="Arguments replace keys of the configuration; the result is kept as RESULTS/config.yaml. "
+        description="Arguments replace keys of the configuration; the result is kept as RESULTS/config.yaml, "
+        "which is hidden in a data set. "
         "The default preset is quick.",
     )
     run.add_argument("videos", nargs="*", metavar="VIDEOS", help=VIDEOS)
@@ -152,14 +153,14 @@ def run_keys(keys: dict[str, Any], *, cores: int | None = None, dry_run: bool = 
     from everypoint.config.load import parse_config
     from everypoint.config.reference.generate import dump_yaml
     from everypoint.config.shards import has_shards
-    from everypoint.pipeline.plan.results import HEADER, check_free, check_results
+    from everypoint.pipeline.plan.results import HEADER, check_free, check_results, config_file
 
     results, sharded = Path(parse_config(keys, "the command line").results).expanduser(), has_shards(keys)
     with tempfile.TemporaryDirectory() as elsewhere:  # for a dry run, which leaves results as they are
         check_results(results, "config.yaml", sharded=sharded)
         if not dry_run:
             check_free(results)  # before its configuration is replaced
-        file = (Path(elsewhere) if dry_run else results) / "config.yaml"
+        file = Path(elsewhere, "config.yaml") if dry_run else config_file(results, sharded=sharded)
         atomic.write_text(file, HEADER + dump_yaml(keys))
         extra = ("--dry-run", *(() if verbose else ("--quiet", "rules", "host", "reason"))) if dry_run else ()
         return snakemake(file, cores=cores, extra=extra, verbose=verbose or dry_run, sharded=sharded)

@@ -1,22 +1,44 @@
-"""Finds what ``everypoint clean`` may delete in the folders of videos: former intermediate results, and frames."""
+"""Finds what ``everypoint clean`` may delete in the folders of videos: former results, abandoned work, and frames."""
 
 from collections.abc import Iterator
 from pathlib import Path
 
-from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
+from everypoint.base.artifacts.runs.key import KEY_FILE, UNFINISHED, Key, load_key
+from everypoint.base.artifacts.runs.plan_record import PlanRecord
+from everypoint.base.artifacts.runs.records import FRAMES
 from everypoint.base.artifacts.runs.result import KEYED
 from everypoint.data.video.cache import recall
-from everypoint.pipeline.plan.results import PLANNED
 from everypoint.pipeline.stages.framework.declaration import all_stages
-from everypoint.pipeline.stages.framework.keyed import CHECKED_WHEN_READ as FRAMES
 
 INTERMEDIATE = {stage.folder for stage in all_stages().values() if stage.per == "method" and not stage.part_of}
 PUBLISHED = {stage.folder for stage in all_stages().values() if stage.is_published}
+STORED = sorted({stage.folder for stage in all_stages().values() if stage.stored})
+WORK = (f"{UNFINISHED}*", "*.unfinished", "checkpoints", ".*.partial")  # the folders from which jobs resume
+FORMERLY_PLANNED = ".planned.json"  # the intermediate results of the last run of an earlier release
 
 
-def former_intermediates(results: Path) -> Iterator[tuple[str, Path]]:
-    """The finished intermediate results, with their stages, that the last run has not planned and no result uses."""
-    planned = set(recall(results / PLANNED, list[str]) or ())
+def abandoned_work(results: Path, record: PlanRecord) -> Iterator[tuple[str, str, Path]]:
+    """The stage, key and folder of each stopped job whose video and preset have since been planned otherwise."""
+    for video, presets in record.videos.items():
+        for stage in (stage for stage in STORED if (results / video / stage).is_dir()):
+            top = results / video / stage
+            for path in (path for name in WORK for keyed in ("", ".*/") for path in top.glob(f"*/{keyed}{name}")):
+                name, digest = path.relative_to(top).parts[0], _digest_of_work(path)
+                if (name in presets or KEYED.fullmatch(name)) and not record.wants(video, digest):
+                    yield stage, digest, path
+
+
+def _digest_of_work(path: Path) -> str:
+    if path.name.startswith(UNFINISHED):
+        return path.name.removeprefix(UNFINISHED)
+    if keyed := KEYED.fullmatch(path.parent.name):
+        return keyed["key"]
+    return key.digest if (key := load_key(path.with_name(KEY_FILE))) else ""
+
+
+def former_intermediates(results: Path, record: PlanRecord) -> Iterator[tuple[str, Path]]:
+    """The finished intermediate results, with their stages, that no preset has planned and no result uses."""
+    formerly_planned = recall(results / FORMERLY_PLANNED, list[str]) or []
     for video in results.glob("[!.]*/"):
         found = {
             (stage, folder): keys
@@ -25,8 +47,9 @@ def former_intermediates(results: Path) -> Iterator[tuple[str, Path]]:
             if (keys := _keys_in(folder, "", "[!.]*/"))
         }
         used = _used(video, [key for keys in found.values() for key in keys]) if found else set()
+        used.update(() if video.name in record.videos else formerly_planned)
         for place, keys in found.items():
-            if not any(_whole(key) in used or _whole(key) in planned for key in keys):
+            if not any(_whole(key) in used or record.wants(video.name, key.digest) for key in keys):
                 yield place
 
 

@@ -8,6 +8,7 @@ import contextlib
 import json
 import logging
 import os
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -20,8 +21,9 @@ STATES = {"job_info": "started", "job_finished": "done", "job_error": "failed"} 
 class JobRecord(logging.Handler):
     """Starts a new record, and follows Snakemake's log. The caller must hold the lock of the results."""
 
-    def __init__(self, dag: Any, results: Path) -> None:
+    def __init__(self, dag: Any, results: Path, after_checkpoint: Callable[[], None] = lambda: None) -> None:
         super().__init__()
+        self._after_checkpoint = after_checkpoint
         self._dag, self._results = dag, results.absolute()
         self._logs: dict[int, str] = {}  # by Snakemake's number; empty for the jobs of other workflows
         self._states: dict[str, str | None] = {}  # by log
@@ -34,6 +36,7 @@ class JobRecord(logging.Handler):
         if state := STATES.get(getattr(record, "event", "")):
             number = vars(record).get("jobid", vars(record).get("job_id", -1))
             if number not in self._logs and state == "started":  # a checkpoint has changed the jobs
+                self._after_checkpoint()
                 self._list_jobs()
             if log := self._logs.get(number):
                 self._record({log: state})

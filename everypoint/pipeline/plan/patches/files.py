@@ -27,16 +27,15 @@ def users_file(path: str) -> Any:
     return flag(ancient(path), USER_INPUT_FLAG)
 
 
-def protect_outputs(before_report: Callable[[], None]) -> None:
-    """Leave the documented paths to the jobs that publish, and call this before the report's files are deleted."""
+def protect_outputs(before_removal: Callable[[Any], None]) -> None:
+    """Leave the documented paths to the jobs that publish, and call this with other jobs before their outputs go."""
     job_class: Any = snakemake.jobs.Job
     remove, clean_up = inspect.unwrap(job_class.remove_existing_output), inspect.unwrap(job_class.cleanup)
 
     @functools.wraps(remove)
     async def remove_existing_output(job: Any) -> None:
-        if rule_of(job) == "report":
-            before_report()
         if rule_of(job) not in PUBLISHING:
+            before_removal(job)
             await remove(job)
         for log in job.log if rule_of(job) in PUBLISHING else ():
             await log.remove()

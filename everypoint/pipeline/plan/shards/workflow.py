@@ -4,11 +4,11 @@ A job reads only its own order, so its start does not depend on the number of cl
 """
 
 import atexit
+import contextlib
 import functools
 import logging
 import os
 import secrets
-import shutil
 import sys
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -16,13 +16,14 @@ from typing import TYPE_CHECKING, Any
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.runs import events
+from everypoint.base.artifacts.runs.removal import remove
 from everypoint.base.artifacts.runs.result import record_path
 from everypoint.config.cost import PLAIN_MB, Cost
 from everypoint.config.load import parse_config
 from everypoint.config.variants import versioned_runs
 from everypoint.data.video.cache import recall
 from everypoint.dataset.layout import Layout, report_state, work_folder
-from everypoint.errors import ArtifactError, ends_with_a_sentence
+from everypoint.errors import ArtifactError, ResourceError, ends_with_a_sentence
 from everypoint.pipeline.plan import changes
 from everypoint.pipeline.plan.display.job_record import JobRecord, add_to_record
 from everypoint.pipeline.plan.display.view import count
@@ -190,8 +191,8 @@ class ShardRun(ShardNeeds):
 
     def _remove_orders(self) -> None:
         """Remove the orders and markers of all runs. Journals stay."""
-        for folder in filter(Path.is_dir, work_folder(self.results).glob("*")):
-            shutil.rmtree(folder, ignore_errors=True)
+        with contextlib.suppress(ResourceError):  # a job of an earlier run may have one open
+            remove(work_folder(self.results).glob("*/"), root=self.results)
 
     def end(self, *, failed: bool) -> None:
         """After the last job: tell what was made, and why jobs have failed."""
@@ -206,7 +207,8 @@ class ShardRun(ShardNeeds):
             return
         self._remove_orders()
         if not any(work_folder(self.results).glob("*.journal")):
-            shutil.rmtree(work_folder(self.results), ignore_errors=True)
+            with contextlib.suppress(ResourceError):
+                remove([work_folder(self.results)], root=self.results)
         driver_log.info("\n".join(summary_lines(self.results, self.shards.totals)))
 
     def _failures(self) -> list[str]:

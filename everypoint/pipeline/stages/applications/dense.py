@@ -1,11 +1,12 @@
 """Stage dense: every pixel of the chosen frames, followed through all frames by one preset."""
 
+import dataclasses
 import functools
 import logging
 from collections.abc import Sequence
 from pathlib import Path
 
-from everypoint.base.artifacts.folder import FolderWriter
+from everypoint.base.artifacts.folder import MANIFEST, FolderWriter, check_folder
 from everypoint.config.cost import NOTES, Cost
 from everypoint.config.sections import DenseOptions
 from everypoint.config.trackers import Preset
@@ -13,6 +14,7 @@ from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.jobs import costs
+from everypoint.pipeline.stages import tracks
 from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, UserFile, gpu_by_preset
 from everypoint.pipeline.stages.framework.video import job_footage
 from everypoint.pipeline.stages.tracks import open_clip, prepare_tracker
@@ -65,6 +67,20 @@ def run(
     folder.publish()
 
 
+def relabel(folder: Path, video: str, preset: str) -> None:
+    """Give dense tracks from the store the names of this video and preset."""
+    from everypoint.base.artifacts.stored_dense import load_dense
+
+    names, manifest = {"video": video, "preset": preset}, check_folder(folder)
+    if names.items() <= load_dense(folder / min(manifest["items"])).meta.items():
+        return
+    writer = FolderWriter(folder, [manifest["fingerprint"], names])
+    for name in manifest["items"]:
+        dense = load_dense(folder / name)
+        writer.add(name, dataclasses.replace(dense, meta=dense.meta | names).save)
+    writer.publish()
+
+
 def _has_model(preset: Preset) -> bool:
     return preset.fits_model or preset.reads_checkpoint
 
@@ -80,6 +96,9 @@ STAGE = Stage(
     __name__,
     per="preset",
     role=Role.PRESENTATION,
+    kept=("frame-*.npz", MANIFEST),
+    relabel=relabel,
+    reads_source=tracks.STAGE.reads_source,
     ignored=lambda step: ("dense.methods",) if _has_model(step.options) else ("dense.methods", "dense.cell"),
     weights=lambda step: [] if step.options.fits_model else [step.options],  # a fitted model needs none
     loads_bundled_weights=True,

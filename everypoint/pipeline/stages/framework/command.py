@@ -1,7 +1,7 @@
 """The command line of a step: ``everypoint stage NAME`` with one flag per argument of the stage's function.
 
 Results of other stages and the user's files are paths. Options and the source are JSON.
-A checksum tells whether the user has edited them. The job is then a trial, whose result belongs to no run.
+If the user has edited them or the content of an input, the job is a trial, whose result belongs to no run.
 """
 
 import argparse
@@ -9,6 +9,7 @@ import contextlib
 import functools
 import json
 import logging
+import os
 import sys
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
@@ -25,7 +26,7 @@ from everypoint.config.user import Config
 from everypoint.data.video.cache import stamp_of
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.source_files import names_excluded_from_hash, source_files
-from everypoint.errors import InputError, ResourceError, shown, some
+from everypoint.errors import ArtifactError, InputError, ResourceError, shown, some
 from everypoint.pipeline.jobs.job import Job, add_job_flags, job_of
 from everypoint.pipeline.stages.framework import trial
 from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step
@@ -148,6 +149,8 @@ class Command:
         inputs = [path for paths in self._inputs.values() for path in paths]
         own_words = flags_of(_texts_in(stage, flags) | {"video": flags.video, "name": flags.name, "part": flags.part})
         self._is_trial = flags.checksum != checksum_of(own_words, self._inputs)
+        if not (self._is_trial or os.environ.get(trial.RUN_VARIABLE) or flags.why == RESTORING):
+            self._is_trial = not all(trial.is_as_recorded(path, with_siblings=True) for path in inputs)
         if self._is_trial:
             flags.plugin_code, flags.source_state = {}, None  # it reads the files as they are now
             if flags.log and trial.is_in_results(flags.log, flags.video, "logs"):
@@ -185,7 +188,8 @@ class Command:
         key = Keys().derive(step, inputs)
         output = trial.default_output(step, key) if self._is_for_a_run else flags.output
         trial.check_output(step, output)
-        sys.stderr.write(f"This command was edited, so it is a trial that writes {shown(output)} and changes no run.\n")
+        what = f"a trial that writes {shown(output)} and changes no run"
+        sys.stderr.write(f"This command or one of its inputs was edited, so it is {what}.\n")
         if key.digest == flags.key:
             why = "Options of earlier stages take effect only in their own jobs"
             sys.stderr.write(f"The edit does not affect the result of {stage.name}. {why}.\n")
@@ -246,6 +250,8 @@ class Command:
     @functools.cached_property
     def _input_keys(self) -> dict[str, list[Key]]:
         """The keys of the inputs. They are read once, since the user may delete an input that the job has read."""
+        for path in (path for paths in self._inputs.values() for path in paths if not trial.is_as_recorded(path)):
+            raise ArtifactError(f"{path} is damaged or edited", "it does not match its key file", "run again")
         return {
             name: [finished_key(path if path.is_dir() else path.parent) for path in paths]
             for name, paths in self._inputs.items()

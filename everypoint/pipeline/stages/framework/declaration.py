@@ -311,6 +311,21 @@ class Stage:
             return (*self.outputs, "notes*.json") if self.outputs else ("*",)
         return self.kept or ()
 
+    @property
+    def written(self) -> tuple[str, ...]:
+        """Patterns of all files of a result. A stored stage declares them, so no note beside a long job joins them."""
+        return (*self.outputs, *self.stored) if self.stored else ("*",)
+
+    @property
+    def may_link(self) -> bool:
+        """Whether a large result may share its bytes with the store. Models and tracks always have their own."""
+        return self.per == "method" or self.role is Role.PRESENTATION
+
+    def video_folder(self, folder: Path) -> Path:
+        """The folder of the video that one of its keyed or documented folders belongs to."""
+        above = [folder, *folder.parents][self.per != "video" :]
+        return next((path.parent for path in above if path.name == self.folder), folder.parent)
+
 
 @functools.cache
 def stage_named(name: str) -> Stage:

@@ -2,17 +2,19 @@
 
 import logging
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from pathlib import Path
 
 from everypoint.base.artifacts.runs.key import KEY_FILE, Key, files_in, load_key
-from everypoint.base.artifacts.runs.set_aside import remove
+from everypoint.base.artifacts.runs.records import FRAMES, Records, with_result
+from everypoint.base.artifacts.runs.removal import move_edits_aside, remove
 from everypoint.base.artifacts.runs.store import Store
+from everypoint.data.video.cache import stamp_of
 from everypoint.errors import ResourceError
 from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step
 
-CHECKED_WHEN_READ = "frames.npy"  # against the hash in video.json, so its key file needs none
+CHECKED_WHEN_READ = FRAMES  # against the hash in video.json, so its key file needs none
 
 logger = logging.getLogger(__name__)
 
@@ -89,28 +91,30 @@ class KeyedResult:
     ) -> Key:
         key = derive()._replace(digest=self.key.digest, owner=self.key.owner) if derive else self.key
         self._begin()
-        started = time.monotonic()
+        started, found = time.monotonic(), self._stamps()
         compute()
         key = key._replace(seconds=time.monotonic() - started)
         verify()
-        (made := self._with_files(key)).save(self.folder / KEY_FILE)
+        untouched = [name for name, stamp in self._stamps().items() if found.get(name) == stamp]
+        (made := self._with_files(key, without=untouched)).save(self.folder / KEY_FILE)
         return made
 
-    def _with_files(self, key: Key) -> Key:
+    def _stamps(self) -> dict[str, list[int]]:
+        """Those of the undeclared files beside the outputs. One that the job does not write anew is a user's."""
+        paths = self.folder.glob("*") if self.stage.outputs and not self.stage.stored else ()
+        return {path.name: stamp_of(path) for path in paths if path.is_file() and path.name not in self.stage.outputs}
+
+    def _with_files(self, key: Key, without: Collection[str] = ()) -> Key:
         """A key with the files that the folder has now."""
-        stage = self.stage
-        names = files_in(self.folder, ["*"] if stage.is_published else [*(stage.outputs or ["*"]), *stage.stored])
-        hashed = [name for name in names if name != CHECKED_WHEN_READ] if stage.is_published or self.store else []
-        return key._replace(
-            files=dict.fromkeys(names or [KEY_FILE], "") | dict(key.with_files(self.folder, hashed).files)
-        )
+        names = [name for name in files_in(self.folder, self.stage.written) if name not in without]
+        return with_result(key, self.folder, names, is_verified=self.stage.is_published or self.store is not None)
 
     def _copy_from(self, store: Store) -> bool:
-        place, may_link = (self.stage.folder, self.key.digest), self.stage.per == "method"
+        place = self.stage.folder, self.key.digest
         if not store.has(*place):
             return False
         self._begin(restoring=True)
-        if (stored := store.copy_out(*place, self.folder, may_link=may_link)) is None:
+        if (stored := store.copy_out(*place, self.folder, may_link=self.stage.may_link)) is None:
             return False
         logger.info("restored from %s", store.entry(*place))
         key = stored._replace(owner=self.key.owner)
@@ -122,17 +126,20 @@ class KeyedResult:
 
     def _begin(self, *, restoring: bool = False) -> None:
         """Mark the folder as unfinished, and remove the files of a finished result. A killed try keeps its own."""
-        if not self.stage.outputs:  # a folder that appears at once
+        folder, root, records = self.folder, self.stage.video_folder(self.folder), Records.of(self.folder)
+        if not self.stage.outputs:  # a folder that appears at once, or whose files are restored one by one
+            (move_edits_aside if restoring else remove)([folder], records, root=root)
             return
-        found = load_key(self.folder / KEY_FILE)
-        if restoring or not found or found.files:
-            Key(self.key.digest).save(self.folder / KEY_FILE)
-            listed = [self.folder / name for name in (found.files if found else ())]
-            for path in [*listed, *(path for pattern in self.stage.stored for path in self.folder.glob(pattern))]:
-                remove(path)
+        found = load_key(folder / KEY_FILE)
+        is_killed = found is not None and not found.files
+        if is_killed and not restoring:
+            return
+        names = {*files_in(folder, self.stage.written), *(found.files if found else ())} - {KEY_FILE}
+        remove((folder / name for name in sorted(names)), (lambda _: True) if is_killed else records, root=root)
+        Key(self.key.digest).save(folder / KEY_FILE)
 
 
 def add_to(store: Store, stage: Stage, key: Key, folder: Path) -> bool:
     """Copy the stored files of a result into a store. Returns False if that has an intact copy already."""
     files = {name: key.files[name] for name in files_in(folder, stage.stored) if name in key.files}
-    return store.add(stage.folder, key._replace(files=files), folder, may_link=stage.per == "method")
+    return store.add(stage.folder, key._replace(files=files), folder, may_link=stage.may_link)

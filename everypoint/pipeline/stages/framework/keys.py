@@ -95,7 +95,7 @@ class Keys:
         stage, found = step.stage, {}
         for name, keys in inputs.items():
             if name in ("frames", "meta"):
-                found["frames"] = [_frames_for(stage, keys[0])]
+                found["frames"] = [frames_for(stage, keys[0])]
             elif name not in stage.unkeyed and (name != "objects" or self._objects is None):
                 found[name] = list(dict.fromkeys(key.digest.partition("-")[0] for key in keys))
         if self._objects and "objects" in stage_named(stage.folder).input_names:
@@ -108,7 +108,7 @@ def shot_of(inputs: Mapping[str, list[Key]]) -> int:
     return max((keys[0].parts.get("shot", 0) for keys in inputs.values()), default=0)
 
 
-def _frames_for(stage: Stage, frames: Key) -> str:
+def frames_for(stage: Stage, frames: Key) -> str:
     """The digest by which frames count in the key of a stage.
 
     A new version of their stage must outdate no model. So expensive stages count only the pixels, and objects, which

@@ -3,19 +3,19 @@
 import contextlib
 import logging
 import os
-import shutil
 from collections.abc import Iterable
 from pathlib import Path
 
 from everypoint.base.artifacts import atomic, locks
-from everypoint.base.artifacts.runs.edits import WRITTEN, move_aside, move_edits_aside, recorded_hashes
-from everypoint.base.artifacts.runs.key import EARLIER, KEY_FILE, UNFINISHED, Key, files_in, load_key
+from everypoint.base.artifacts.runs.key import EARLIER, KEY_FILE, Key, files_in, load_key, stays_inside
+from everypoint.base.artifacts.runs.records import UNFINISHED, Records, entries_in, with_entries
+from everypoint.base.artifacts.runs.removal import move_edits_aside, remove
 from everypoint.base.artifacts.runs.result import KEYED, documented_path, with_other_keys
 from everypoint.base.artifacts.runs.store import Store, is_intact
 from everypoint.data.assets.hub import link_or_copy
 from everypoint.errors import InputError, ResourceError
 from everypoint.pipeline.stages.framework.declaration import Stage, stage_named
-from everypoint.pipeline.stages.framework.keyed import CHECKED_WHEN_READ, add_to
+from everypoint.pipeline.stages.framework.keyed import add_to
 
 TIMESTAMP = ".snakemake_timestamp"  # if a folder has this file, Snakemake takes its time for that of the folder
 
@@ -45,58 +45,46 @@ def publish(folder: Path, store: Store) -> None:
 
 def _replace(stage: Stage, key: Key, folder: Path, target: Path, store: Store) -> None:
     former = load_key(target / KEY_FILE)
-    names = [name for name in key.files if (folder / name).exists() and not _is_same(folder / name, target / name)]
-    if former == key and not names:
-        return
+    names = [name for name in key.files if (folder / name).exists()]
     if former == key:
-        move_edits_aside(target, names, key, root=_video_folder(stage, target))
+        if not (names := [name for name in names if not _is_same(folder / name, target / name)]):
+            return
+        move_edits_aside((target / name for name in names), Records.of(target), root=stage.video_folder(target))
     else:
-        _clear(stage, target, store, key)
-    for name in names:
+        _clear(stage, target, store, folder)
+    for name in (name for name in names if not _is_same(folder / name, target / name)):
         with atomic.atomic_path(target / name) as temporary:
             link_or_copy(folder / name, temporary)
-    (target / TIMESTAMP).unlink(missing_ok=True)
+    remove([target / TIMESTAMP], root=target)
     key.save(target / KEY_FILE)
 
 
 def withdraw(stage: Stage, target: Path, store: Store) -> None:
     """Remove a result from its documented folder. Edited files are moved aside, and the user's other files stay."""
     _clear(stage, target, store)
-    for name in (TIMESTAMP, KEY_FILE):
-        (target / name).unlink(missing_ok=True)
+    remove([target / TIMESTAMP, target / KEY_FILE], root=target)
     with contextlib.suppress(OSError):  # it has keyed folders, or files of the user
         target.rmdir()
 
 
-def _clear(stage: Stage, target: Path, store: Store, new: Key | None = None) -> None:
-    """Delete the published files that ``new`` does not replace.
+def _clear(stage: Stage, target: Path, store: Store, successor: Path | None = None) -> None:
+    """Remove the published files that the result in the folder ``successor`` does not overwrite.
 
     Expensive results are first copied to the store, and edited files are moved aside.
     """
-    former, coming = load_key(target / KEY_FILE), new.files if new else {}
-    listed = {*(former.files if former else ()), *recorded_hashes(former).values(), *coming, *stage.outputs}
-    subfolders = {name.partition("/")[0] for name in listed if "/" in name}
-    stored = files_in(target, stage.stored)
-    names = {*listed, *stored, *files_in(target, subfolders)}
+    root, coming = stage.video_folder(target), set(finished_key(successor).files if successor else ())
     try:
         keep(stage, target, store)
     except ResourceError:  # the store is read-only or full, so only a keyed folder can have another link
-        only_here = [target / name for name in stored if (target / name).stat().st_nlink == 1]
-        move_aside(only_here, _video_folder(stage, target))
-    move_edits_aside(target, names - {CHECKED_WHEN_READ}, former, new, root=_video_folder(stage, target))
-    # Mark the folder as unfinished but keep the hashes, so that a run after a crash recognises our files.
-    unfinished = Key((new or former or Key(UNFINISHED)).digest, options={WRITTEN: recorded_hashes(former, new)})
-    unfinished.save(target / KEY_FILE)
-    for name in names - coming.keys():
-        (path := target / name).unlink(missing_ok=True)
-        with contextlib.suppress(OSError):  # it stops at the target, which has the key's file
-            os.removedirs(path.parent)
-
-
-def _video_folder(stage: Stage, folder: Path) -> Path:
-    """The folder of the video that a keyed or documented folder belongs to."""
-    above = [folder, *folder.parents][stage.per != "video" :]
-    return next((path.parent for path in above if path.name == stage.folder), folder.parent)
+        stored = (target / name for name in files_in(target, stage.stored))
+        remove([path for path in stored if path.stat().st_nlink == 1], root=root)
+    entries = [*entries_in(target), *(entries_in(successor) if successor else ())]
+    # Mark the folder as unfinished but keep the records, so that a run after a crash recognises our files.
+    with_entries(Key(UNFINISHED), entries).save(target / KEY_FILE)
+    listed = {*(name for name, _ in entries), *stage.outputs, *files_in(target, stage.stored)} - {KEY_FILE}
+    outermost = {name.partition("/")[0] for name in listed if stays_inside(name)} - {"", "."}  # with whole subfolders
+    move_edits_aside((target / name for name in sorted(outermost & coming)), Records(entries), root=root)
+    remove((target / name for name in sorted(outermost - coming)), Records(entries), root=root)
 
 
 def _is_same(one: Path, other: Path) -> bool:
@@ -119,17 +107,13 @@ def retire_all(stage: Stage, target: Path, store: Store) -> None:
 
 def _retire(stage: Stage, keyed: Path, results: Iterable[Path], store: Store) -> None:
     """Delete these results in a keyed folder. One stays if its stage is stored, but the store cannot take it."""
-    finished = {path: key for path in results if (key := load_key(path / KEY_FILE)) and key.files}
-    for path, key in finished.items():
+    finished = [path for path in results if (key := load_key(path / KEY_FILE)) and key.files]
+    for path in finished:
         try:
             keep(stage, path, store)
+            remove([path], Records.below(path), root=stage.video_folder(path))
         except ResourceError as error:
             logger.info("the former result stays in %s: %s", path, error)
-            continue
-        if not stage.is_published:  # else it shares its files with a documented folder, which was checked
-            move_edits_aside(path, key.files, key, root=_video_folder(stage, path))
-        (path / KEY_FILE).unlink(missing_ok=True)  # first, so that no run takes the rest for a result
-        shutil.rmtree(path, ignore_errors=True)
     if finished:
         with contextlib.suppress(OSError):  # it is gone, or has unfinished work
             keyed.rmdir()
@@ -151,6 +135,6 @@ def keep(stage: Stage, folder: Path, store: Store) -> None:
             return
     elif key:  # it was being replaced, and so has been kept
         return
-    if stage.is_published:
-        unknown = Key("").with_files(folder, files_in(folder, stage.stored))
+    if stage.is_published and (names := files_in(folder, stage.stored)):
+        unknown = Key("").with_files(folder, names)
         add_to(store, stage, unknown._replace(digest=EARLIER + Key.of(unknown.files, {}).digest), folder)

@@ -5,13 +5,16 @@ import os
 from pathlib import Path
 
 from everypoint.base.artifacts.runs.key import KEY_FILE, Key, files_in, load_key
+from everypoint.base.artifacts.runs.records import Records, entries_in
 from everypoint.base.artifacts.runs.result import KEYED
-from everypoint.data.video.sources.content import content_of
+from everypoint.data.video.sources.content import cached_sha256, content_of
 from everypoint.errors import InputError, shown
 from everypoint.pipeline.stages.framework.declaration import Step
 from everypoint.pipeline.stages.framework.keyed import owner_of
+from everypoint.pipeline.stages.framework.video import CACHE
 
 TRIALS = "trials"  # in the working directory
+RUN_VARIABLE = "EVERYPOINT_FROZEN_RUN"  # which the jobs of a run have, and pasted commands lack
 
 
 def is_in_results(path: Path, video: str, folder: str) -> bool:
@@ -38,10 +41,30 @@ def check_output(step: Step, output: Path) -> None:
         raise InputError(f"{shown(output)} cannot be the output", why, f"pass a path such as --output {example}")
 
 
+def is_as_recorded(path: Path, *, with_siblings: bool = False) -> bool:
+    """Whether an input has the content that its key file records; True without one.
+
+    Stages also read the other files of a result, such as ``video.json``. They count ``with_siblings``.
+    """
+    folder = path if path.is_dir() else path.parent
+    names = _recorded_files(folder) if with_siblings or path.is_dir() else {path.name} & _recorded_files(folder)
+    records = Records(entries_in(folder), lambda file: cached_sha256(file, Path(CACHE)))
+    return all(records(folder / name) for name in names)
+
+
 def input_key(path: Path) -> Key:
-    """The key of a trial's input. A file that no job has written counts by its content."""
+    """The key of a trial's input. A file that no job has written in this form counts by its content."""
     if not path.exists():
         raise InputError(f"the input {shown(path)} does not exist", cure="run the jobs before this one")
-    key = load_key((path if path.is_dir() else path.parent) / KEY_FILE)
-    is_result = key and key.files and (path.is_dir() or path.name in key.files)
-    return key if key and is_result else Key.of({"files": content_of([path], None)}, {})
+    folder = path if path.is_dir() else path.parent
+    key, names = load_key(folder / KEY_FILE), _recorded_files(folder)
+    is_result = bool(names) and (path.is_dir() or path.name in names)
+    if key and is_result and is_as_recorded(path, with_siblings=True):
+        return key
+    return Key.of({"files": content_of([folder / name for name in sorted(names)] if is_result else [path], None)}, {})
+
+
+def _recorded_files(folder: Path) -> set[str]:
+    """The existing files that the key file in a folder lists."""
+    key = load_key(folder / KEY_FILE)
+    return {name for name in (key.files if key else ()) if (folder / name).is_file()}

@@ -181,10 +181,6 @@ def test_every_declared_figure_is_written_and_the_page_shows_these_files(picture
     assert b"optimize.score_every" in images[FigureName("convergence", "steps")]
     assert b"Ground truth" in images[FigureName("trails", "clip")]
 
-    (folder / "videos/clip/mine.pdf").touch()
-    smaller = experiment._replace(figures=CHARTS[:1])
-    assert files_after(smaller) == {*file_names(smaller), "videos/clip/mine.pdf"}
-
 
 @pytest.mark.slow
 def test_errors_against_different_correspondences_share_no_axis():

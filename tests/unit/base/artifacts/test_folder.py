@@ -1,6 +1,5 @@
 """Folder artifacts: published whole, resumed after a kill, checked before they are trusted."""
 
-import shutil
 from pathlib import Path
 
 import pytest
@@ -103,12 +102,11 @@ def test_killed_while_publishing_nothing_is_lost(tmp_path, monkeypatch, moment):
     def killed(*_: object, **__: object) -> None:
         raise KeyboardInterrupt
 
-    target = ("everypoint.base.artifacts.folder.os", "replace") if moment == "rename" else (shutil, "rmtree")
     with monkeypatch.context() as patch:
         if moment == "rename":
             patch.setattr("everypoint.base.artifacts.folder.os.replace", _only_for_folders(killed))
         else:
-            patch.setattr(*target, killed)
+            patch.setattr("everypoint.base.artifacts.folder.remove", killed)
         with pytest.raises(KeyboardInterrupt):
             writer.publish()
     again = FolderWriter(tmp_path / "out", "a")
@@ -137,6 +135,13 @@ def test_an_older_folder_is_replaced_whole(tmp_path):
     writer.publish()
     write(tmp_path / "out", "b")
     assert names(tmp_path / "out") == ["manifest.json", "one", "two"]
+
+
+def test_what_a_user_has_written_into_the_older_folder_is_moved_aside(tmp_path):
+    for name in ("one", "notes"):
+        (write(tmp_path / "out") / name).write_text("mine")
+    write(tmp_path / "out")
+    assert [(tmp_path / "edited/out" / name).read_text() for name in ("one", "notes")] == ["mine", "mine"]
 
 
 @pytest.mark.parametrize("damage", ["gone", "shorter", "no manifest", "foreign manifest", "broken manifest"])

@@ -151,14 +151,14 @@ def test_an_input_that_is_refused_as_damaged_is_set_aside(fields, capfd):
 
     for path, cure in (
         (beside, "delete it and run again."),
-        (source, f"it was moved to {source.parent / '.damaged'}, so run again to make a new one."),
+        (source, "it was removed from the results, so run again to make a new one."),
     ):
         with pytest.raises(SystemExit):
             run(fields, refuse, path=path)
         assert f"{path} is damaged: its bytes have changed; {cure}" in capfd.readouterr().err
     assert beside.exists()
     assert not source.exists()
-    assert (source.parent / ".damaged" / "clip.mp4.damaged").read_text() == "a clip"
+    assert [path.read_text() for path in Path(fields.log).parents[1].glob("edited/**/clip.mp4")] == ["a clip"]
 
 
 @pytest.mark.parametrize(

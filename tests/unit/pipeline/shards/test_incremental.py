@@ -297,7 +297,7 @@ def test_a_damaged_file_is_set_aside_and_made_again(file, is_cut, again):
     os.utime(path, (path.stat().st_mtime + 1,) * 2)
     assert run() == list(again)
     check_equals_the_folder()
-    assert len(list(Path("results/.damaged").glob("*.damaged"))) == 1
+    assert list(Path("results/edited").rglob("*.*")) == [Path(f"results/edited/{file}.parquet")]
 
 
 def test_tracks_without_dinov2_are_made_again_once_its_weights_are_there(monkeypatch):

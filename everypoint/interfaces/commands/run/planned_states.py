@@ -1,0 +1,53 @@
+"""Corrects the states that logs give by the record of what is current: a job is done only while its result is there."""
+
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+from typing import Any
+
+from everypoint.base.artifacts.runs.key import KEY_FILE, load_key
+from everypoint.base.artifacts.runs.plan_record import PlanRecord
+from everypoint.interfaces.commands.run.job_states import JobState
+
+REPORT_LOG = "report/report.log"
+
+
+def with_plan(
+    results: Path, jobs: Iterable[JobState], recorded: Mapping[str, Any], *, is_active: bool
+) -> list[JobState]:
+    """The jobs of a folder. Logs alone decide for shards, and for videos that no run has entered into the record.
+
+    ``recorded`` are the states that the last driver has noted, and ``is_active`` tells whether it lives.
+    """
+    record, states = PlanRecord.load(results), dict[str, str]()
+    for video in record.videos:
+        states |= {f"{video}/logs/{log}.log": state for log, state in _states_of(results, record, video).items()}
+    if record.last:
+        key = load_key(results / "report" / KEY_FILE)
+        states[REPORT_LOG] = "done" if key and key.files and (results / "report/summary.json").exists() else "waiting"
+    for job in jobs:
+        is_planned = job.video in record.videos or job.log in states
+        is_of_this_run = is_active and job.log in recorded
+        is_published = job.stage == "publish" and states.get(job.log) == "done"  # a driver that stops does that itself
+        if not is_planned or is_of_this_run or (job.state != "done" and not is_published):
+            states[job.log] = job.state
+    return [JobState.from_log_path(log, state) for log, state in sorted(states.items())]
+
+
+def _states_of(results: Path, record: PlanRecord, video: str) -> dict[str, str]:
+    """The states of a video's jobs by the names of their logs. A preset that was left out counts only if it is done.
+
+    A missing intermediate result is not listed, since no job may need it.
+    """
+    folder, states = results / video, dict[str, str]()
+    for preset, jobs in record.videos[video].items():
+        missing = {log for log, job in jobs.items() if job.shown and not job.is_published(folder)}
+        if missing and preset not in record.last.get(video, ()):
+            continue
+        for log, job in jobs.items():
+            if (job.shown and log not in missing) or job.is_finished(folder):
+                states[log] = "done"
+            elif job.shown:
+                states[log] = "waiting"
+        if "shots" not in jobs:  # else its shots are published, and not the video
+            states[f"publish.{preset}"] = "waiting" if missing else "done"
+    return states
