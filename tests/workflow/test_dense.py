@@ -52,6 +52,14 @@ def test_coarser_cells_are_an_option(workflow):
     assert everypoint.load_dense(workflow.results / "clip/dense/motion-model/frame-0.npz").depth.shape == (6, 8, 12)
 
 
+def test_former_dense_tracks_return_from_the_store_under_their_new_name(workflow):
+    keys = {"methods": ["mine"], "variants": {"mine": {"preset": "motion-model"}}, "dense": {"frames": [0, 3, 50]}}
+    workflow.configure(**workflow.keys | keys)
+    assert "restore_dense" in workflow.finished("--", "results/clip/dense/mine").rules
+    assert everypoint.load_dense(workflow.results / "clip/dense/mine/frame-3.npz").meta["preset"] == "mine"
+    assert not list(workflow.results.rglob("edited"))
+
+
 def test_a_grid_of_the_usual_size_joins_the_ground_truth_and_changes_no_score(workflow):
     def results():
         scores = atomic.read_json(workflow.results / "clip/evaluate/draft/metrics.json")["modes"]["strided"]

@@ -388,10 +388,10 @@ def assert_current_or_absent(mode, project, story):
     """A table is exempt if its key file was left out of a copy, and the run has not come to replace it."""
     for name in project.state["clips"]:
         for table in Path("results").glob(f"{name}*/tracks/motion-model/tracks.csv"):
-            if (story[-1] == "run" and table.parts[1] == project.tracked(name)) or table.with_name(
-                ".key.json"
-            ).exists():
-                assert story[-1] != "mistake" and table.parts[1] == project.tracked(name), (table, story)
+            is_tracked = table.parts[1] == project.tracked(name)
+            if (is_tracked and story[-1] == "run") or table.with_name(".key.json").exists():
+                assert is_tracked, (table, story)
+                assert story[-1] != "mistake", (table, story)
                 fresh = fresh_tracks(mode, project, name).with_name("tracks.csv")
                 assert table.read_bytes() == fresh.read_bytes(), (table, story)
 

@@ -78,6 +78,15 @@ def test_another_seed_or_input_gives_another_model(paste):
     assert own.read_bytes() == chained.read_bytes()
 
 
+def test_an_input_that_was_edited_in_its_place_makes_a_trial_with_another_key(paste):
+    (planned,) = Path("results/clip/long_tracks").glob("*/long_tracks.npz")
+    arrays = dict(np.load(planned))
+    np.savez(planned, **arrays | {"xy": arrays["xy"] * np.float32(0.9)})
+    model = paste("optimize")
+    assert load_key(model.with_name(KEY_FILE)).digest != load_key(Path(MODEL).with_name(KEY_FILE)).digest
+    assert model.read_bytes() != Path(MODEL).read_bytes()
+
+
 def test_other_frames_are_decoded(paste):
     assert len(np.load(paste("frames", ("", ""), '--options={"max_frames":2}'))) == 2
 

@@ -28,7 +28,7 @@ WORKING_NAMES = (  # of files, and of folders with all that they contain
     r"\.nfs[0-9a-f]+",
     r"\.work",
     r"unfinished-([0-9a-f]{12,}.*)?|.+\.unfinished",
-    r"checkpoint-\d{8}\.(pt|json)",
+    r"checkpoint-\d{8}\.(pt|json)|\.checkpoint-.+",
     r".+\.(journal|error\.json)",
     r"scores\.json",  # the report's message to the closing summary
 )

@@ -267,6 +267,13 @@ def test_a_folder_is_replaced_by_another_export_but_never_with_files_of_others(t
         formats.write(tracks, out / "comp.nk", "nuke")
 
 
+def test_a_refused_folder_names_the_edited_file(tracks, tmp_path):
+    formats.write(tracks, tmp_path / "out", "nuke")
+    (edited := tmp_path / "out" / max(files_of(tmp_path / "out"))).write_text("mine")
+    with pytest.raises(InputError, match=f"its {edited.name} has been edited"):
+        formats.write(tracks, tmp_path / "out", "nuke")
+
+
 def test_an_export_that_was_killed_takes_nothing_of_other_tracks(tracks, tmp_path, monkeypatch):
     """What a killed export has written counts for the same tracks only."""
     monkeypatch.setattr(formats.FolderWriter, "publish", lambda self: None)

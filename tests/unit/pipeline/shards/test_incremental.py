@@ -300,6 +300,18 @@ def test_a_damaged_file_is_set_aside_and_made_again(file, is_cut, again):
     assert list(Path("results/edited").rglob("*.*")) == [Path(f"results/edited/{file}.parquet")]
 
 
+def test_a_table_that_another_program_has_saved_is_moved_aside_before_it_is_replaced():
+    write(a="a")
+    run()
+    table = pq.read_table(path := Path("results/clips/draft/00000.parquet"))
+    pq.write_table(table.append_column("behaviour", [["grooming"]]), path)
+    edited = path.read_bytes()
+    write(a="a", b="b")
+    run()
+    assert Path("results/edited/clips/draft/00000.parquet").read_bytes() == edited
+    check_equals_the_folder()
+
+
 def test_tracks_without_dinov2_are_made_again_once_its_weights_are_there(monkeypatch):
     write(a="a")
     tracks, mock, at_hand = random_tracks("a"), MockSupervisor(), "everypoint.pipeline.stages.framework.keys.is_at_hand"

@@ -45,6 +45,13 @@ def test_without_methods_the_preset_is_quick_on_every_machine(started, monkeypat
     assert started == [(Path("results/config.yaml"), keys, options)]
 
 
+def test_a_run_with_shards_hides_its_configuration_since_that_names_folders(started):
+    chosen()
+    assert main(["run", "videos", "--shard-size", "2"]) == 0
+    assert started[1][0] == Path("results/.config.yaml")
+    assert os.listdir("results") == [".config.yaml"]
+
+
 def test_a_data_set_replaces_the_videos(started):
     assert main(["run", "--dataset", "tapvid-davis", "--methods", "alltracker", "live"]) == 0
     ((_, keys, _),) = started
