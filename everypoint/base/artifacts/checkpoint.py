@@ -15,6 +15,7 @@ import torch
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import sha256_of
 from everypoint.base.artifacts.read_errors import is_damage, retried
+from everypoint.base.artifacts.runs.removal import classify, remove, unrecorded
 from everypoint.errors import ArtifactError
 
 logger = logging.getLogger(__name__)
@@ -77,8 +78,8 @@ class Checkpoints:
     def clear(self) -> None:
         """Remove all checkpoints, after the run has finished."""
         if self.folder.exists():
-            for path in self.folder.glob("*checkpoint-*"):
-                path.unlink(missing_ok=True)
+            ours, _ = classify([self.folder], unrecorded, root=self.folder)  # a user's own copies stay
+            remove(ours, root=self.folder)
             if not any(self.folder.iterdir()):
                 self.folder.rmdir()
 

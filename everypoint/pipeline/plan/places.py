@@ -7,11 +7,12 @@ from collections.abc import Callable
 from pathlib import Path
 
 from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
+from everypoint.base.artifacts.runs.records import FRAMES
 from everypoint.base.artifacts.runs.store import LINK_BYTES, Store
 from everypoint.data.video.sources.content import cached_sha256
 from everypoint.pipeline.plan import changes
 from everypoint.pipeline.stages.framework.declaration import Step
-from everypoint.pipeline.stages.framework.keyed import CHECKED_WHEN_READ, is_stored, owner_of
+from everypoint.pipeline.stages.framework.keyed import is_stored, owner_of
 from everypoint.pipeline.stages.framework.keys import Keys, is_in, lacking_weights
 
 
@@ -58,7 +59,7 @@ class Places:
 
     def is_published(self, step: Step) -> bool:
         """Whether its documented folder has. The frames themselves may have been deleted there, to free space."""
-        return self._has_results(step) and self._has(step, self.documented(step), spared=CHECKED_WHEN_READ)
+        return self._has_results(step) and self._has(step, self.documented(step), spared=FRAMES)
 
     def is_stored(self, step: Step) -> bool:
         """Whether the store has."""

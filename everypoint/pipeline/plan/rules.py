@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 from snakemake.io import ancient
 
 from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
+from everypoint.base.artifacts.runs.records import FRAMES
 from everypoint.data.assets.registry import registry
 from everypoint.data.video.sources.content import cached_sha256
 from everypoint.data.video.sources.source_files import source_files
@@ -31,7 +32,6 @@ from everypoint.pipeline.plan.rule_names import our_name, with_signature
 from everypoint.pipeline.stages import report
 from everypoint.pipeline.stages.framework.command import RESTORING, checksum_of, flags_of, words_of
 from everypoint.pipeline.stages.framework.declaration import Input, Role, Step, all_stages
-from everypoint.pipeline.stages.framework.keyed import CHECKED_WHEN_READ
 from everypoint.pipeline.stages.framework.keys import weight_file, weights_of
 from everypoint.pipeline.stages.framework.video import CACHE
 
@@ -120,7 +120,7 @@ class Rules:
         own = (path.as_posix() for path in (*step.files(), *self._weight_files(step)))
         files = [users_file(of) for of in own if of.isprintable() and not SPECIAL.search(of) and os.path.exists(of)]
         # Deleted frames are decoded again only if a job reads them, which Snakemake sees by itself.
-        if self._places.is_finished(step, spared=CHECKED_WHEN_READ) and not self.is_forced(step):
+        if self._places.is_finished(step, spared=FRAMES) and not self.is_forced(step):
             return files
         folder = self._places.folder(step)
         return files + self._newer_than([f"{folder}/{name}" for name in step.stage.outputs] or [folder])

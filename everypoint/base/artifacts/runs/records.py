@@ -13,7 +13,7 @@ from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key, stays_in
 from everypoint.base.artifacts.runs.removal import files_below
 from everypoint.base.artifacts.video import frames_sha256
 
-FRAMES = "frames.npy"
+FRAMES = "frames.npy"  # its readers check it against the hash in video.json, so no plan does
 RECORDED = "recorded"  # in the options of a key file: pairs of a name and a fingerprint, besides its verified files
 FORMERLY_RECORDED = "written"  # by earlier releases: names by their SHA-256
 UNVERIFIED = ""  # the fingerprint of a file that an earlier release has listed without any

@@ -29,11 +29,11 @@ WORKING_NAMES = (  # of files, and of folders with all that they contain
     r"\.work",
     r"unfinished-([0-9a-f]{12,}.*)?|.+\.unfinished",
     r"checkpoint-\d{8}\.(pt|json)|\.checkpoint-.+",
-    r".+\.(journal|error\.json)",
-    r"scores\.json",  # the report's message to the closing summary
 )
+WORKING_PATHS = (r"scores\.json", r"logs/[^/]+\.error\.json", r"\.store/shards/[^/]+\.journal")  # within the root
 PATHS_SHOWN = 3
-_WORKING = re.compile("|".join(WORKING_NAMES))
+_WORKING_NAME = re.compile("|".join(WORKING_NAMES))
+_WORKING_PATH = re.compile("|".join(WORKING_PATHS))
 _HIDDEN_KEY = re.compile(r"\.[0-9a-f]{20}(-[a-z]+)?")
 
 type IsRecorded = Callable[[Path], bool]
@@ -103,7 +103,9 @@ def files_below(paths: Iterable[Path]) -> Iterator[Path]:
 
 
 def _is_working_file(path: Path, root: Path) -> bool:
-    return system.is_litter(path.name) or any(map(_WORKING.fullmatch, _names_within(root, path)))
+    names = _names_within(root, path)
+    has_working_name = system.is_litter(path.name) or any(map(_WORKING_NAME.fullmatch, names))
+    return has_working_name or bool(_WORKING_PATH.fullmatch("/".join(names)))
 
 
 def _names_within(root: Path, path: Path) -> tuple[str, ...]:

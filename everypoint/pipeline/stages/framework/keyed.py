@@ -7,14 +7,12 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from everypoint.base.artifacts.runs.key import KEY_FILE, Key, files_in, load_key
-from everypoint.base.artifacts.runs.records import FRAMES, Records, with_result
+from everypoint.base.artifacts.runs.records import Records, with_result
 from everypoint.base.artifacts.runs.removal import move_edits_aside, remove
 from everypoint.base.artifacts.runs.store import Store
 from everypoint.data.video.cache import stamp_of
 from everypoint.errors import ResourceError
 from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step
-
-CHECKED_WHEN_READ = FRAMES  # against the hash in video.json, so its key file needs none
 
 logger = logging.getLogger(__name__)
 

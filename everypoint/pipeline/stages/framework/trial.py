@@ -4,6 +4,7 @@ import itertools
 import os
 from pathlib import Path
 
+from everypoint.base.artifacts.read_errors import retried
 from everypoint.base.artifacts.runs.key import KEY_FILE, Key, files_in, load_key
 from everypoint.base.artifacts.runs.records import Records, entries_in
 from everypoint.base.artifacts.runs.result import KEYED
@@ -41,6 +42,7 @@ def check_output(step: Step, output: Path) -> None:
         raise InputError(f"{shown(output)} cannot be the output", why, f"pass a path such as --output {example}")
 
 
+@retried
 def is_as_recorded(path: Path, *, with_siblings: bool = False) -> bool:
     """Whether an input has the content that its key file records; True without one.
 
@@ -49,7 +51,8 @@ def is_as_recorded(path: Path, *, with_siblings: bool = False) -> bool:
     folder = path if path.is_dir() else path.parent
     names = _recorded_files(folder) if with_siblings or path.is_dir() else {path.name} & _recorded_files(folder)
     records = Records(entries_in(folder), lambda file: cached_sha256(file, Path(CACHE)))
-    return all(records(folder / name) for name in names)
+    readable = (folder / name for name in names if os.access(folder / name, os.R_OK))  # the job reports the others
+    return all(map(records, readable))
 
 
 def input_key(path: Path) -> Key:

@@ -40,7 +40,7 @@ def remove_result(folder, root):
 @pytest.mark.parametrize("is_verified", [True, False])
 def test_all_but_recorded_content_and_working_files_is_moved_aside_with_one_message(tmp_path, caplog, is_verified):
     folder = result(tmp_path / KEYED, is_verified=is_verified, same="1", edited="2")
-    own = {"edited": "3", "copy": "1", ".hidden": "4", "checkpoints/best.pt": "5"}
+    own = {"edited": "3", "copy": "1", ".hidden": "4", "checkpoints/best.pt": "5", "scores.json": "7"}
     working = ("checkpoints/checkpoint-00000010.pt", f"unfinished-{'0' * 20}/state.npz", ".a.partial/b", ".DS_Store")
     for name, text in (own | dict.fromkeys(working, "6")).items():
         atomic.write_text(folder / name, text)
