@@ -11,6 +11,7 @@ from tests.workflow.conftest import add_scene
 
 # What every run replaces, with the parameters that the replacement expects.
 REPLACED = {
+    "snakemake.dag:DAG.check_output_mtime": "async self, job, expanded_output",
     "snakemake.dag:DAG.cleanup": "self",
     "snakemake.dag:DAG.in_omitfrom": "self, job",
     "snakemake.dag:DAG.in_until": "self, job",

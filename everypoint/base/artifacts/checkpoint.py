@@ -14,7 +14,7 @@ from typing import Any
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import sha256_of
 from everypoint.base.artifacts.read_errors import is_damage, retried
-from everypoint.base.artifacts.runs.key import KEY_FILE
+from everypoint.base.artifacts.runs.removal import classify, remove, unrecorded
 from everypoint.errors import ArtifactError
 
 logger = logging.getLogger(__name__)
@@ -88,8 +88,8 @@ class Checkpoints:
     def clear(self) -> None:
         """Remove all checkpoints and their key file, after the run has finished."""
         if self.folder.exists():
-            for path in (*self.folder.glob("*checkpoint-*"), self.folder / KEY_FILE):
-                path.unlink(missing_ok=True)
+            ours, _ = classify([self.folder], unrecorded, root=self.folder)  # a user's own copies stay
+            remove(ours, root=self.folder)
             if not any(self.folder.iterdir()):
                 self.folder.rmdir()
 

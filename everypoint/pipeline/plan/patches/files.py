@@ -7,6 +7,7 @@
 
 import functools
 import inspect
+import os
 from collections.abc import Callable, Iterable
 from typing import Any
 
@@ -27,23 +28,23 @@ def users_file(path: str) -> Any:
     return flag(ancient(path), USER_INPUT_FLAG)
 
 
-def protect_outputs(before_report: Callable[[], None]) -> None:
-    """Leave the documented paths to the jobs that publish, and call this before the report's files are deleted."""
+def protect_outputs(before_removal: Callable[[Any], None]) -> None:
+    """Leave the documented paths to the jobs that publish, and call this with other jobs before their outputs go."""
     job_class: Any = snakemake.jobs.Job
     remove, clean_up = inspect.unwrap(job_class.remove_existing_output), inspect.unwrap(job_class.cleanup)
 
     @functools.wraps(remove)
     async def remove_existing_output(job: Any) -> None:
-        if rule_of(job) == "report":
-            before_report()
         if rule_of(job) not in PUBLISHING:
+            before_removal(job)
             await remove(job)
         for log in job.log if rule_of(job) in PUBLISHING else ():
             await log.remove()
 
     @functools.wraps(clean_up)
     async def cleanup(job: Any, *arguments: Any) -> None:
-        if rule_of(job) not in PUBLISHING:
+        is_stopped_fit = rule_of(job) == "optimize" and not os.path.exists(job.output[0])  # its curve stays
+        if rule_of(job) not in PUBLISHING and not is_stopped_fit:
             await clean_up(job, *arguments)
 
     job_class.remove_existing_output, job_class.cleanup = remove_existing_output, cleanup
