@@ -7,9 +7,9 @@ dependencies:
   - pip
   - pip:
       - av==19.2.0
-      - cachetools==8.0.5
-      - filelock==4.7.0
-      - huggingface-hub==2.9.0
+      - cachetools==8.0.6
+      - filelock==4.8.0
+      - huggingface-hub==2.10.0
       - imagecodecs==2027.1.1
       - jinja2==3.1.6
       - llvmlite==0.50.0
@@ -18,7 +18,7 @@ dependencies:
       - numpy==2.5.5
       - opencv-python-headless==5.1.0.95
       - pillow==13.1.0
-      - platformdirs==4.16.0
+      - platformdirs==4.17.0
       - psutil==7.2.2
       - pyarrow==27.0.0
       - pydantic==2.14.4
@@ -26,7 +26,7 @@ dependencies:
       - rich==15.0.0
       - scipy==1.18.1
       - sleap-io==0.9.5
-      - tenacity==9.2.1
-      - tifffile==2027.1.6
+      - tenacity==9.3.0
+      - tifffile==2027.1.8
       - tqdm==4.70.2
       - tzdata==2026.6

@@ -13,16 +13,16 @@ dependencies:
   - pip
   - pip:
       - av==19.2.0
-      - cachetools==8.0.5
-      - filelock==4.7.0
-      - huggingface-hub==2.9.0
+      - cachetools==8.0.6
+      - filelock==4.8.0
+      - huggingface-hub==2.10.0
       - imagecodecs==2027.1.1
       - llvmlite==0.50.0
       - numba==0.68.1
       - numpy==2.5.5
       - opencv-python-headless==5.1.0.95
       - pillow==13.1.0
-      - platformdirs==4.16.0
+      - platformdirs==4.17.0
       - psutil==7.2.2
       - pyarrow==27.0.0
       - pydantic==2.14.4
@@ -31,8 +31,8 @@ dependencies:
       - safetensors==0.8.0
       - scipy==1.18.1
       - tensorboard==2.22.0
-      - tenacity==9.2.1
-      - tifffile==2027.1.6
+      - tenacity==9.3.0
+      - tifffile==2027.1.8
       - timm==1.1.0
       - tqdm==4.70.2
       - transformers==5.27.1

@@ -7,16 +7,16 @@ dependencies:
   - pip
   - pip:
       - av==19.2.0
-      - cachetools==8.0.5
-      - filelock==4.7.0
-      - huggingface-hub==2.9.0
+      - cachetools==8.0.6
+      - filelock==4.8.0
+      - huggingface-hub==2.10.0
       - imagecodecs==2027.1.1
       - llvmlite==0.50.0
       - numba==0.68.1
       - numpy==2.5.5
       - opencv-python-headless==5.1.0.95
       - pillow==13.1.0
-      - platformdirs==4.16.0
+      - platformdirs==4.17.0
       - psutil==7.2.2
       - pyarrow==27.0.0
       - pydantic==2.14.4
@@ -25,8 +25,8 @@ dependencies:
       - safetensors==0.8.0
       - scipy==1.18.1
       - tensorboard==2.22.0
-      - tenacity==9.2.1
-      - tifffile==2027.1.6
+      - tenacity==9.3.0
+      - tifffile==2027.1.8
       - timm==1.1.0
       - torch==2.16.0
       - torchvision==0.29.2
