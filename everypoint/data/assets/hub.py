@@ -13,6 +13,7 @@ from everypoint.errors import AssetError
 
 log = logging.getLogger(__name__)
 PRIVATE = ".hub-"  # begins the name of a cache that the hub's client uses for one download
+LONGEST_TIMEOUT = 86_400  # seconds; users of mirrors set far more, but the client's connections overflow at 25 days
 
 
 def address(file: HubFile) -> str:
@@ -45,6 +46,7 @@ def download_from_hub(file: HubFile, target: Path, label: str, *, shared: bool) 
     from everypoint.data.assets.web import download_url, partial_file
 
     url = address(file)
+    hub.constants.HF_HUB_ETAG_TIMEOUT = min(hub.constants.HF_HUB_ETAG_TIMEOUT, LONGEST_TIMEOUT)
     for left in target.parent.glob(f"{PRIVATE}*"):  # by killed processes: the caller holds the lock of this folder
         shutil.rmtree(left, ignore_errors=True)
     if hub.constants.HF_HUB_OFFLINE:

@@ -29,6 +29,7 @@ def clock(server, monkeypatch):
     monkeypatch.setattr("huggingface_hub.constants.ENDPOINT", server.url(""))
     monkeypatch.setattr("huggingface_hub.constants.HF_HUB_DISABLE_TELEMETRY", True)
     monkeypatch.setattr("huggingface_hub.constants.HF_HUB_DISABLE_IMPLICIT_TOKEN", True)
+    monkeypatch.setattr("huggingface_hub.constants.HF_HUB_ETAG_TIMEOUT", 1_500_000_000)  # as for a slow mirror
     monkeypatch.setattr(time, "sleep", slept.append)
     return slept
 
