@@ -245,9 +245,9 @@ class Dense(stored_dense.Dense):
         frame: the frame whose pixels are tracked.
         size: (H, W) of the original frames.
         steps: int16 [T, h, w, 2], displacements (x, y) of the centres of h x w cells that tile the frame.
-        unit: px of the original frame per step: 1/32, or more if a point moves by over 1,000 px.
+        unit: that of ``steps``, in px of the original frame: 1/32, or more if a point moves by over 1,000 px.
         visible: bool [T, h, w].
-        confidence: float32 [T, h, w] in steps of 0.05, as that of tracks. None unless a motion model has made them.
+        confidence: float32 [T, h, w] rounded to 0.05, as that of tracks. None unless a motion model has made them.
         depth: float32 [T, h, w], the pseudo-depths of these tracks. None unless a motion model has made them.
         meta: how the tracks were made, as in :class:`everypoint.Tracks`.
     """

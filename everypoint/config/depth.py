@@ -60,7 +60,7 @@ class DepthFiles(DepthMethod):
         "folder, or the depth images among its frames.",
     )
     unit: PositiveFloat = Field(
-        0.001, description="Metres per step of integers with more than 8 bits. Floats are metres."
+        0.001, description="Unit of integers with more than 8 bits, in metres. Floats are metres."
     )
     inverse: bool = Field(False, description="The values are inverse depth (disparity).")
     bright: Literal["near", "far"] = Field(

@@ -35,9 +35,9 @@ class MatchOptions(Options):
     chain: bool = Field(
         False, description="Add up adjacent flows for distant pairs whose direct flow is not trusted, as OmniMotion."
     )
-    chain_appearance: float = Field(0.5, description="With chain, the least cosine similarity of features per step.")
+    chain_appearance: float = Field(0.5, description="With chain, the least cosine similarity of features per flow.")
     chain_colour: PositiveFloat = Field(
-        0.3, description="With chain, the largest colour difference to the source per step (length in RGB of 0..1)."
+        0.3, description="With chain, the largest colour difference to the source per flow (length in RGB of 0..1)."
     )
     depth_mask: bool = Field(True, description="Use only pixels whose depth is reliable, where there is a depth prior.")
     count_maps: Literal["always", "until-mining"] = Field(

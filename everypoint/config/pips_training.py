@@ -34,7 +34,7 @@ class ExportOptions(Options):
         description="[height, width] of the frames before random scaling and cropping; at least 16 more than size.",
     )
     strides: Distinct[PositiveInt] = Field(
-        (1, 2, 4), description="Steps between the source frames of a clip. Each stride gives its own clips."
+        (1, 2, 4), description="Strides between the source frames of a clip. Each gives its own clips."
     )
     step: PositiveInt = Field(2, description="Source frames between the starts of two clips.")
     augment: bool = Field(True, description="Augment colours, direction of time, scale and position; erase patches.")
@@ -78,7 +78,7 @@ class PipsTrainOptions(Options):
     points: PositiveInt = Field(128, description="Tracks per clip (N).")
     size: tuple[TrainedSide, TrainedSide] = Field((256, 384), description="[height, width] of a clip.")
     strides: Annotated[tuple[PositiveInt, ...], Field(min_length=1)] = Field(
-        (1, 2), description="odyssey: steps between the source frames of a clip."
+        (1, 2), description="odyssey: strides between the source frames of a clip."
     )
     iterations: PositiveInt = Field(6, description="Refinement iterations in training; validation uses twice as many.")
     learning_rate: PositiveFloat = Field(5e-4, description="Peak learning rate of AdamW.")

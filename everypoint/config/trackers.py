@@ -163,7 +163,7 @@ class ChainPreset(FlowPreset):
 
     flow: Flow = Field(Dis(gaps=(1,)), description="Optical flow between neighbouring frames.")
     cycle_threshold: PositiveFloat = Field(
-        3.0, description="A step whose forward-backward error exceeds this many pixels counts as occluded."
+        3.0, description="A flow whose forward-backward error exceeds this many pixels counts as occluded."
     )
 
     @model_validator(mode="after")
@@ -200,10 +200,10 @@ class WalkPreset(FlowPreset):
     focus: bool = Field(
         False,
         description="Track only the region in which the frames change if that is small, and in long videos skip the "
-        "steps in which template alignment alone is certain. Needs a cheap flow such as `dis`.",
+        "stretches in which template alignment alone is certain. Needs a cheap flow such as `dis`.",
     )
     every_frame: bool = Field(
-        False, description="With `focus`: run all steps on every frame, instead of on key frames chosen by motion."
+        False, description="With `focus`: make every frame a key frame, instead of choosing them by motion."
     )
 
     @model_validator(mode="after")

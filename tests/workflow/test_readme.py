@@ -72,7 +72,7 @@ def test_each_form_of_init_sets_up_the_presets_that_the_readme_names(tmp_path, m
         assert main(["init", *flags.split()]) == 0
         config = parse_config(read_yaml(folder / "workflow_config.yaml"), "the test")
         found.append([preset_of(config, name).model.kind for name in config.methods if name != "raft-chained"])
-    assert found == [["field"], ["field", "cadex"], ["field"]]
+    assert found == [["field", "cadex"], ["field"], ["field"]]
 
 
 def test_the_python_prints_the_rows_that_the_readme_shows(clone, tmp_path):

@@ -14,7 +14,7 @@ class WalkOptions(Options):
     """Flow chaining: how a track chooses among the candidates that flows over several intervals give."""
 
     cycle_threshold: PositiveFloat = Field(
-        3.0, description="A step whose forward-backward error exceeds this many pixels counts as occluded."
+        3.0, description="A flow whose forward-backward error exceeds this many pixels counts as occluded."
     )
     cycle_relative: Annotated[float, Field(ge=0)] = Field(
         0.05, description="The threshold grows by this many pixels per pixel of motion."

@@ -20,7 +20,7 @@ class PipsOptions(Options):
         128, description="Frames that the network sees at once. Longer videos are tracked window by window."
     )
     iterations: PositiveInt = Field(16, description="Refinement iterations per window.")
-    beautify: bool = Field(False, description="Halve the steps of the last iterations, as the published demo does.")
+    beautify: bool = Field(False, description="Halve the updates of the last iterations, as the published demo does.")
     precision: Literal["float32", "float16", "bfloat16"] = Field(
         "float32", description="Data type of the convolutions. Positions and correlations stay in float32."
     )

@@ -423,7 +423,7 @@ class Clip:
         query_frame: int = 0,
         objects: Objects | None = None,
     ) -> Iterator[Tracks]:
-        """The same as :meth:`track`, at once and then better: first a draft, then the final tracks step by step.
+        """The same as :meth:`track`, at once and then better: first a draft, then the final tracks piece by piece.
 
         Each item has all points and frames. The last one is what :meth:`track` returns. Windows become final from the
         first query outwards; stop whenever the tracks are good enough.
