@@ -179,7 +179,7 @@ overlay:
   # Leave the motion of the camera out of the trails. Null: only in trails.mp4.
   stabilise: null
   # Longer side of the overlay videos in pixels, at most; the video is read again if the tracked
-  # frames are smaller. Null: the tracked frames, up to 960 px.
+  # frames are smaller. Null: the tracked frames, doubled if they are small, up to 960 px.
   max_side: null
 
 # Speeds, distances and angles (docs/measure.md).

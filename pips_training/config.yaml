@@ -28,7 +28,7 @@ export:
   size: [256, 384]
   # [height, width] of the frames before random scaling and cropping; at least 16 more than size.
   resize: [432, 560]
-  # Steps between the source frames of a clip. Each stride gives its own clips.
+  # Strides between the source frames of a clip. Each gives its own clips.
   strides: [1, 2, 4]
   # Source frames between the starts of two clips.
   step: 2
@@ -65,7 +65,7 @@ train:
   frames: 36
   points: 128
   size: [256, 384]
-  # odyssey: steps between the source frames of a clip.
+  # odyssey: strides between the source frames of a clip.
   strides: [1, 2]
   # Refinement iterations in training; validation uses twice as many.
   iterations: 6

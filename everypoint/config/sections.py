@@ -187,7 +187,7 @@ class OverlayOptions(Options):
     max_side: PositiveInt | None = Field(
         None,
         description="Longer side of the overlay videos in pixels, at most; the video is read again if the tracked "
-        f"frames are smaller. Null: {OVERLAY_PX} px, from the tracked frames. Small frames are doubled.",
+        f"frames are smaller. Null: the tracked frames, doubled if they are small, up to {OVERLAY_PX} px.",
     )
 
     @property
