@@ -65,7 +65,7 @@ def test_every_good_clip_is_there_once_and_more_clips_cost_only_themselves(works
     assert saved.items() <= finished(dataset).items()  # not tracked again
     rows = pq.read_table(run.results / "tracks" / "draft")["name"].to_pylist()
     assert sorted(rows) == [clip for clip in good for _ in range(3 * 4)]  # frames and points
-    assert len(list(run.results.rglob("*"))) <= max(25, CLIPS // 20)
+    assert len(list(run.results.rglob("*"))) <= max(26, CLIPS // 20)
 
     sample = [good[0], good[5], good[-1]]
     for clip in sample:

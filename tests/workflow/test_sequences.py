@@ -403,7 +403,7 @@ def assert_status_agrees_with_a_dry_run(work, story):
     undone = {
         job.video or "report" for job in with_plan(work.results, logged, {}, is_active=False) if job.state != "done"
     }
-    assert planned <= undone if story[-1] == "kill" else planned == undone, story
+    assert planned <= undone if story[-1] == "kill" else planned == undone, (planned, undone, story)
 
 
 def assert_equal_to_fresh_results(mode, project, story):

@@ -52,7 +52,7 @@ class PlanRecord:
     def load(cls, results: Path) -> PlanRecord:
         """That of a folder of results; empty if it is missing or damaged, as in the results of earlier releases."""
         try:
-            stored = unless_damaged(atomic.read_json, results / FILE)
+            stored = unless_damaged(atomic.read_json, results / FILE) or {}
             videos = {
                 video: {preset: _jobs(jobs) for preset, jobs in presets.items()}
                 for video, presets in stored["videos"].items()
