@@ -28,7 +28,7 @@ WORKING_NAMES = (  # of files, and of folders with all that they contain
     r"\.nfs[0-9a-f]+",
     r"\.work",
     r"unfinished-([0-9a-f]{12,}.*)?|.+\.unfinished",
-    r"checkpoint-\d{8}\.(pt|json)|\.checkpoint-.+",
+    r"checkpoint-\d{8}\.(pt|json)",
 )
 WORKING_PATHS = (r"scores\.json", r"logs/[^/]+\.error\.json", r"\.store/shards/[^/]+\.journal")  # within the root
 PATHS_SHOWN = 3

@@ -1,6 +1,6 @@
 """Corrects the states that logs give by the record of what is current: a job is done only while its result is there."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -24,13 +24,20 @@ def with_plan(
     if record.last:
         key = load_key(results / "report" / KEY_FILE)
         states[REPORT_LOG] = "done" if key and key.files and (results / "report/summary.json").exists() else "waiting"
+    wanted = {*recorded, REPORT_LOG, *_logs_of_last_run(record)}
     for job in jobs:
         is_planned = job.video in record.videos or job.log in states
-        is_of_this_run = is_active and job.log in recorded
+        is_live = job.state == "running" or (is_active and job.log in recorded)
         is_published = job.stage == "publish" and states.get(job.log) == "done"  # a driver that stops does that itself
-        if not is_planned or is_of_this_run or (job.state != "done" and not is_published):
+        if not is_planned or is_live or (job.state != "done" and job.log in wanted and not is_published):
             states[job.log] = job.state
     return [JobState.from_log_path(log, state) for log, state in sorted(states.items())]
+
+
+def _logs_of_last_run(record: PlanRecord) -> Iterator[str]:
+    for video, presets in record.last.items():
+        planned = record.videos.get(video, {})
+        yield from (f"{video}/logs/{log}.log" for preset in presets for log in planned.get(preset, ()))
 
 
 def _states_of(results: Path, record: PlanRecord, video: str) -> dict[str, str]:

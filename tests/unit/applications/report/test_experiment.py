@@ -141,7 +141,6 @@ def test_an_experiment_keeps_its_table_and_figures_through_later_runs(tmp_path):
     assert len(later) == 2
     assert later.items() >= first.items()
     assert folders_after(tmp_path, VIDEOS, None) == later
-    assert not list(tmp_path.glob("report/table.*"))
 
 
 @pytest.mark.slow

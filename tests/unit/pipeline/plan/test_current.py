@@ -89,6 +89,14 @@ def test_status_counts_a_job_only_while_its_result_is_current():
     assert "\n4 waiting: publish 1, queries 1, tracks 1, report 1\n\n1 done: frames 1" in status(RESULTS)
 
 
+def test_status_shows_a_failure_only_while_its_job_is_planned():
+    start()
+    atomic.write_json(RESULTS / "clip/logs/frames.error.json", {"sentence": "no frames"})
+    assert "1 failed: frames 1" in status(RESULTS)
+    run(1, frames=SPLIT)
+    assert "failed" not in status(RESULTS)
+
+
 def test_only_the_present_shots_have_results():
     for shots, keys, expected in [
         (0, {}, ["clip"]),
@@ -120,6 +128,9 @@ def test_a_named_table_is_current_or_absent_even_after_another_experiment():
     assert published("report/experiments/*/table.tex") == {"report/experiments/main", "report/experiments/other"}
     start(table={"name": "main"}, seed=1)
     assert published("report/experiments/*/table.tex") == {"report/experiments/other"}
+    run(table={"name": "other"}, seed=1)
+    run(seed=1)
+    assert published("report/**/table.tex") == {"report/experiments/other"}
     assert not (RESULTS / "report/edited").exists()
 
 
