@@ -26,7 +26,7 @@ def restored_model(
 
 
 def load_weights(model: nn.Module, state: Mapping[str, Tensor]) -> None:
-    """Load a ``state_dict``. Its table of frozen codes counts only if the model has one too."""
+    """Load a ``state_dict`` strictly, except for the frames' frozen latent codes, which either side may lack."""
     tables = {name: state.get(name, own) for name, own in model.state_dict().items() if name in FROZEN_CODES}
     model.load_state_dict(_without_frozen_codes(state) | tables)
 

@@ -29,7 +29,7 @@ def source_digest(module: str, name: str = WHOLE, more_modules: Iterable[str] = 
 
 
 def module_digests(package: Package, roots: Iterable[Reference]) -> dict[str, str]:
-    """One digest for each module of a package whose code the ``roots`` use, of only that code.
+    """Map each module to a hash of its top-level statements that are reachable from the ``roots``.
 
     The order of definitions does not count, nor does the place from which a name of the same package is imported.
     """
@@ -37,9 +37,13 @@ def module_digests(package: Package, roots: Iterable[Reference]) -> dict[str, st
     digests = {}
     for module in sorted({owner for owner, _ in seen}):
         used = [one for one in package.statements(module) if one in statements and not isinstance(one, IMPORTS)]
-        if used:
+        imported = [
+            (local, original, source)
+            for local, original, source in package.imported_names(module)
+            if (module, local) in seen or (module, WHOLE) in seen
+        ]
+        if used or any(source for _, _, source in imported):
             code = map(package.syntax, sorted(used, key=lambda one: sorted(package.defined_names(one))))
-            imported = [one for one in package.bindings(module) if {(module, one[0]), (module, WHOLE)} & seen]
             digests[module] = hashlib.sha256(ascii([*code, sorted(imported)]).encode()).hexdigest()[:12]
     return digests
 
@@ -109,8 +113,11 @@ class Package:
                     pending |= self._references(owner, statement) - seen
         return seen, statements
 
-    def bindings(self, module: str) -> Iterator[tuple[str, str, str]]:
-        """For each name that a module imports at its top: that name, its original one, and its module if foreign."""
+    def imported_names(self, module: str) -> Iterator[tuple[str, str, str]]:
+        """Yield the local name, the original name and the source module of each top-level import.
+
+        The source is empty for ``import x``, and for absolute imports from the same package.
+        """
         for statement in (one for one in self.statements(module) if isinstance(one, IMPORTS)):
             source = statement.module or "" if isinstance(statement, ast.ImportFrom) else ""
             is_own = source.partition(".")[0] == module.partition(".")[0]

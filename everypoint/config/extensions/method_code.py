@@ -56,7 +56,7 @@ class Code(NamedTuple):
 
 
 def fit_code(preset: ModelPreset) -> Code:
-    """The code of a preset's model, objective, sampler and optimiser.
+    """The code that counts in the key of a fit: its model and its trainer with all they use, and their defaults.
 
     A plug-in's kind of model has a digest of its own, and counts here as the built-in kind that it extends.
     """
@@ -65,13 +65,15 @@ def fit_code(preset: ModelPreset) -> Code:
     roots = {model.model_class(on_tracks=on_tracks), f"{getattr(built_in, 'implementation', '')}:MODEL"}
     trainers = model.trainer_module(on_tracks=on_tracks), built_in.trainer_module(on_tracks=on_tracks)
     roots.update(f"{module}:trainer_for" for module in trainers)
-    return Code(
-        tuple(sorted(root for root in roots if root.startswith(MOTION))), (built_in, *[TrackLosses] * on_tracks)
-    )
+    option_classes = (built_in, TrackLosses) if on_tracks else (built_in,)
+    return Code(tuple(sorted(root for root in roots if root.startswith(MOTION))), option_classes)
 
 
 def readout_code(preset: Preset | None = None) -> Code | None:
-    """The code that queries the model of a preset, or any fitted model; None for a preset without a model."""
+    """The inference code of a fitted model (also without a preset), or that of a preset's published checkpoint.
+
+    None if the preset uses neither.
+    """
     if preset is None or preset.fits_model:
         return Code(READOUT)
     return Code((preset.implementation, *IMPORTED_MODELS)) if preset.reads_checkpoint else None
@@ -132,11 +134,11 @@ def _path(module: str) -> str:
 
 
 def _defaults_digest(kind: type[Options]) -> str:
-    """Keys leave out the options that have their defaults, so an edit of a default must count as one of the code."""
+    """A hash of the default values. Keys leave out options at their defaults, so only this notices an edited one."""
     defaults = {name: field.get_default(call_default_factory=True) for name, field in kind.model_fields.items()}
     return hashlib.sha256(json.dumps(defaults, sort_keys=True, default=_plain).encode()).hexdigest()[:12]
 
 
 def _plain(value: object) -> object:
-    """A section of options as JSON; a required option has no default."""
-    return value.depends() if isinstance(value, Options) else None
+    """A section of options as JSON, and any other value that JSON lacks as text."""
+    return value.depends() if isinstance(value, Options) else str(value)

@@ -33,7 +33,7 @@ class TrainingClock:
                 logger.info("compiling during the fit took %.1f s, which is no training time", seconds)
 
     def start(self, seconds: float) -> None:
-        """Go on from this training time. A clock that is further already is not set back."""
+        """Go on from this training time. A clock that is already ahead is not set back."""
         self._origin = min(self._origin, self._reading() - seconds)
 
     def seconds(self) -> float:

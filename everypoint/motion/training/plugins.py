@@ -87,10 +87,11 @@ class TrainingPlugins:
     def terms(self, matches: Batch | None, model: PixelMap) -> dict[str, Tensor]:
         """The weighted mean of each loss, by its name in the log.
 
-        A loss that reads rays pauses in a step that has shown none, and any other loss in a step without ``matches``.
+        Losses on rays are skipped unless this step has called :meth:`show_rays`, and others if ``matches`` is None.
         """
         shared = model, self._step, self._options.steps, self.video
-        of_points, of_rays = matches and TrainingBatch(matches, *shared), None
+        of_points = None if matches is None else TrainingBatch(matches, *shared)
+        of_rays = None
         if self._rendered is not None:
             rendered, xy, rays = self._rendered
             of_rays = TrainingBatch(rendered, *shared, training_rays(model.to_pixels(xy), rays))

@@ -21,12 +21,13 @@ OBSERVATIONS = ("events", SNAPSHOTS)  # the folders beside a fit's work. Its cur
 logger = logging.getLogger(__name__)
 
 
-def length_dependence(key: Key) -> str:
-    """Why the steps of the fit with this key depend on how many follow; empty if they do not."""
+def why_total_steps_matter(key: Key) -> str:
+    """Why this fit cannot resume from a checkpoint made with another ``optimize.steps``; empty if it can."""
     options: Mapping[str, Any] = key.options
     if "window_frames" in options:
         return "a finished temporal window cannot be trained further"
-    if "matches" not in key.parts["inputs"] or options["model.kind"] not in ("field", "pixels", "cadex"):
+    is_on_long_tracks = "matches" not in key.parts["inputs"]
+    if is_on_long_tracks or options["model.kind"] not in ("field", "pixels", "cadex"):
         return "the schedules of its method stretch with its length"
     mines = options.get("model.sampler.hard_share") and options["model.sampler.mining"] != "error-maps"
     has_plugins = any(options["optimize.extra_losses"].values()) or options["optimize.match_weights"]
@@ -51,11 +52,11 @@ def differs_only_in_length(stopped: Key, wanted: Key) -> bool:
     return stopped.parts.get("inputs") == wanted.parts["inputs"] and digest(stopped) == digest(wanted)
 
 
-def obstacle(fit: StoppedFit, wanted: Key) -> str:
+def why_not_resumable(fit: StoppedFit, wanted: Key) -> str:
     """Why a fit that differs from the wanted one only in its length cannot become that one; empty if it can."""
-    if cause := length_dependence(wanted):
+    if cause := why_total_steps_matter(wanted):
         return cause
-    last = min(fit.key.options[STEPS], wanted.options[STEPS])  # which writes a row of its own
+    last = min(fit.key.options[STEPS], wanted.options[STEPS])  # a last step logs a row that the other fit lacks
     return "" if fit.step < last else f"it is not before step {last:,}, the last of the shorter fit"
 
 
@@ -87,15 +88,18 @@ def _can_become(fit: StoppedFit, key: Key, preset: str) -> bool:
     """Whether a stopped fit is the beginning of the one with this key. A shorter variant keeps its checkpoints."""
     if fit.key.digest == key.digest:
         return True
-    return fit.folder.parent.name == preset and differs_only_in_length(fit.key, key) and not obstacle(fit, key)
+    return fit.folder.parent.name == preset and differs_only_in_length(fit.key, key) and not why_not_resumable(fit, key)
 
 
 def take_over(result: Path, key: Key, store: Store) -> None:
-    """Move the work of a stopped fit to the job that continues it. That job holds the store's lock of ``key``."""
+    """Prepare a job's folder of checkpoints: move a resumable fit into it, if there is one, and label it with ``key``.
+
+    The caller holds the store's lock of ``key``.
+    """
     work = work_folder(result, key)
-    if (fit := Predecessors().of(result, key)) and fit.work != work and _make_room(work):
+    if (fit := Predecessors().of(result, key)) and fit.work != work and _remove_if_unused(work):
         with store.locked(key.parts["stage"], fit.key.digest, wait=False) as is_free:
-            if is_free or fit.key.digest == key.digest:
+            if is_free or fit.key.digest == key.digest:  # we hold that lock ourselves
                 logger.info("continuing the stopped fit in %s", fit.folder)
                 _move(fit, work)
     if fit := StoppedFit.load(work):
@@ -103,9 +107,10 @@ def take_over(result: Path, key: Key, store: Store) -> None:
     key.save(work / KEY_FILE)  # last, so that the next try repeats what a kill has cut short
 
 
-def _make_room(work: Path) -> bool:
-    """Clear what a try that has saved nothing has left, and tell whether its folder is gone."""
-    Checkpoints(work, "").clear()
+def _remove_if_unused(work: Path) -> bool:
+    """Remove a job's folder of checkpoints unless it has one. Returns whether the folder is gone."""
+    if not any(work.rglob("checkpoint-*.pt")):
+        Checkpoints(work, fingerprint="").clear()
     return not work.exists()
 
 

@@ -19,7 +19,7 @@ def record_plan(plan: Plan) -> PlanRecord:
     """Replace the entries of the run's videos and presets, and empty those of shots that no longer exist."""
     record = PlanRecord.load(Path(plan.results))
     record.last = {}
-    record.videos |= {shot: {} for shot in former_shots(plan)}
+    record.videos |= {shot: {} for shot in unplanned_shot_folders(plan)}
     for video in plan.videos.entries:
         _enter(plan, record, video)
     record.save(Path(plan.results))
@@ -37,14 +37,14 @@ def record_new_shots(plan: Plan, record: PlanRecord) -> None:
             record.save(Path(plan.results))
 
 
-def former_shots(plan: Plan) -> list[str]:
-    """The folders of shots of the run's videos that it does not have, or does not know yet."""
+def unplanned_shot_folders(plan: Plan) -> list[str]:
+    """The names of shot folders of this run's videos that the plan lacks: obsolete, or not yet detected again."""
     videos = plan.videos
     shots = [name for name in os.listdir(plan.results) if (of := SHOT.match(name)) and of["parent"] in videos.entries]
-    others = (
-        {*videos.all_parts(), *read_sources(Path(plan.results))} if shots else set()
-    )  # a video may have such a name
-    return sorted(set(shots) - others)
+    if not shots:
+        return []
+    named_like_shots = read_sources(Path(plan.results))  # a video of its own may have such a name
+    return sorted(set(shots).difference(videos.all_parts(), named_like_shots))
 
 
 def _enter(plan: Plan, record: PlanRecord, video: str) -> None:

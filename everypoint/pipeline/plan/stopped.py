@@ -41,7 +41,7 @@ def _abandoned(step: Step, result: Path) -> StoppedFit | None:
 def _cause(fit: StoppedFit, wanted: Key) -> str:
     difference = changes.difference(fit.key, wanted)
     if resuming.differs_only_in_length(fit.key, wanted):
-        return f"{difference} and {resuming.obstacle(fit, wanted)}"
+        return f"{difference} and {resuming.why_not_resumable(fit, wanted)}"
     return difference.replace("their", "its")
 
 

@@ -15,7 +15,7 @@ from everypoint.base.artifacts.runs.records import Records
 from everypoint.base.artifacts.runs.removal import move_edits_aside
 from everypoint.errors import ends_with_a_sentence
 from everypoint.pipeline.plan.plan import Plan, PlannedVideo
-from everypoint.pipeline.plan.recording import former_shots
+from everypoint.pipeline.plan.recording import unplanned_shot_folders
 from everypoint.pipeline.plan.report_files import withdraw_report
 from everypoint.pipeline.plan.rules import report_key
 from everypoint.pipeline.stages.framework.declaration import Stage, Step, all_stages
@@ -38,7 +38,7 @@ def withdraw_outdated(plan: Plan, record: PlanRecord) -> None:
     """Withdraw the outdated results of the run's videos and their shots, and the report if it shows any."""
     existing = (plan.video(name) for name in record.last if os.path.isdir(f"{plan.results}/{name}"))
     count = sum(_withdraw_of_video(plan, video, record) for video in existing)
-    of_shots = [result for shot in former_shots(plan) for result in _published_in(Path(plan.results, shot))]
+    of_shots = [result for shot in unplanned_shot_folders(plan) for result in _published_in(Path(plan.results, shot))]
     for result in of_shots:
         withdraw(result.stage, result.folder, plan.store)
     withdraw_report(plan, report_key(plan).digest, shows_outdated=bool(count or of_shots))
@@ -53,7 +53,11 @@ def withdraw_at_the_end(plan: Plan, unfinished: Iterable[Step]) -> None:
 
 
 def _withdraw_of_video(plan: Plan, video: PlannedVideo, record: PlanRecord) -> bool:
-    """Returns whether any result was outdated. Those that depend on others go first, so a kill hides none."""
+    """Unpublish a video's outdated results, and return whether the report has shown any of them.
+
+    Results that the run no longer makes go if they are objects or exports, or if their frames or tracks are outdated.
+    Dependents go before their inputs, so that the next run still finds them outdated if this one is killed.
+    """
     steps = (step for step in video.steps.values() if step.stage.is_published)
     jobs = {Path(plan.places.documented(job)): job for step in steps for job in step.jobs()}
     outdated = {folder: job for folder, job in jobs.items() if _is_outdated(plan, job, folder)}
@@ -65,7 +69,7 @@ def _withdraw_of_video(plan: Plan, video: PlannedVideo, record: PlanRecord) -> b
         if is_dropped or result.preset in replaced:  # no job will replace it
             withdraw(result.stage, result.folder, plan.store)
             retire_all(result.stage, result.folder, plan.store)
-    left_out = _outdated_of_left_out(plan, video, record, others)
+    left_out = _stale_results_of_other_presets(plan, video, record, others)
     for result in reversed(left_out):
         withdraw(result.stage, result.folder, plan.store)
     for folder, job in outdated.items():
@@ -86,12 +90,16 @@ def _is_outdated(plan: Plan, job: Step, folder: Path) -> bool:
     return False
 
 
-def _outdated_of_left_out(
+def _stale_results_of_other_presets(
     plan: Plan, video: PlannedVideo, record: PlanRecord, results: Iterable[Published]
 ) -> list[Published]:
-    """The results of presets that the run leaves out, if it changes what they were made from. Inputs come first."""
+    """The published results of presets outside this run whose inputs it changes, directly or transitively.
+
+    Each result is listed before those that depend on it. Jobs are identified by the names of their logs.
+    """
     entries, own = record.videos[video.name], record.last[video.name]
-    current = {"objects": ""} | {log: job.digest for preset in own for log, job in entries[preset].items()}
+    current = {log: job.digest for preset in own for log, job in entries[preset].items()}
+    current.setdefault("objects", "")  # a run without this job means that the objects were removed
     left_out = {preset: jobs for preset, jobs in entries.items() if preset not in own}
     former = ((log, job) for jobs in left_out.values() for log, job in jobs.items() if job.shown)
     changed = {job.digest for log, job in former if current.get(log, job.digest) != job.digest}

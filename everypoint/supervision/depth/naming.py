@@ -31,14 +31,14 @@ def check_names(file: Path, key: str, pattern: str, video: str, *, is_read_as_de
         raise InputError(what, f"it is called {other[0]!r}", "rename it if it contains depth")
     if not is_read_as_depth:
         return
-    folder, cure = _telling_folder(file, video), "set depth.inverse, or rename it if it is depth"
+    folder, cure = _folder_naming_the_quantity(file, video), "set depth.inverse, or rename it if it is depth"
     if disparity := DISPARITY.search(f"{key} {pattern} {folder}"):
         raise InputError(what, f"it is called {disparity[0]!r}", cure)
     if OF_DISPARITY_NETWORK.fullmatch(folder) and not DEPTH_WORD.search(f"{key} {pattern}"):
         raise InputError(what, f"a folder {folder!r} usually contains disparities", cure)
 
 
-def _telling_folder(file: Path, video: str) -> str:
+def _folder_naming_the_quantity(file: Path, video: str) -> str:
     """The name of the innermost folder that mentions depth or disparity; empty if none does."""
     names = [folder.name for folder in Path(os.path.abspath(file)).parents[:LEVELS] if folder.name != video]
     words = DEPTH_WORD.search, DISPARITY.search, OF_DISPARITY_NETWORK.fullmatch

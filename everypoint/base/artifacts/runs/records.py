@@ -16,7 +16,7 @@ from everypoint.base.artifacts.video import frames_sha256
 FRAMES = "frames.npy"  # its readers check it against the hash in video.json, so no plan does
 RECORDED = "recorded"  # in the options of a key file: pairs of a name and a fingerprint, besides its verified files
 FORMERLY_RECORDED = "written"  # by earlier releases: names by their SHA-256
-UNVERIFIED = ""  # the fingerprint of a file that an earlier release has listed without any
+UNVERIFIED = ""  # stands for the fingerprint of a file that is listed without one
 UNFINISHED = "unfinished"  # the digest in a key file that stands for no result
 LARGE_BYTES = 4 * 10**6
 
@@ -42,6 +42,7 @@ class Records:
         return cls.of(*{path.parent for path in files_below(folders) if path.name in (KEY_FILE, MANIFEST)}, *folders)
 
     def __call__(self, path: Path) -> bool:
+        """Whether the file's fingerprint was recorded. Any content passes if its name was recorded without one."""
         if not (known := self._fingerprints.get(path.name, set())):
             return False
         return known == {UNVERIFIED} or _stamp(path) in known or self._hash_of(path) in known - {UNVERIFIED}
@@ -64,11 +65,11 @@ def entries_of(key: Key | None) -> Iterator[Entry]:
     if key is None:
         return
     yield from key.files.items()
-    former = key.options.get(FORMERLY_RECORDED)
-    further = [*zip(former.values(), former, strict=True)] if isinstance(former, Mapping) else []
+    legacy = key.options.get(FORMERLY_RECORDED)
+    extra = [*zip(legacy.values(), legacy, strict=True)] if isinstance(legacy, Mapping) else []
     with contextlib.suppress(TypeError, ValueError):  # the file may come from someone else
-        further += [(name, fingerprint) for name, fingerprint in key.options.get(RECORDED, ())]
-    yield from (entry for entry in further if all(isinstance(text, str) for text in entry) and stays_inside(entry[0]))
+        extra += [(name, fingerprint) for name, fingerprint in key.options.get(RECORDED, ())]
+    yield from (entry for entry in extra if all(isinstance(text, str) for text in entry) and stays_inside(entry[0]))
 
 
 def with_entries(key: Key, entries: Iterable[Entry]) -> Key:
@@ -78,13 +79,17 @@ def with_entries(key: Key, entries: Iterable[Entry]) -> Key:
     return key._replace(options=options | ({RECORDED: recorded} if recorded else {}))
 
 
-def with_result(key: Key, folder: Path, names: Iterable[str], *, is_verified: bool) -> Key:
-    """The key file of a finished result with these files. Only if it ``is_verified`` does every plan check them."""
+def with_fingerprints(key: Key, folder: Path, names: Iterable[str], *, plans_verify: bool) -> Key:
+    """Add the fingerprints of a finished result's files to its key.
+
+    With ``plans_verify``, the hashes go into ``files``, which every plan checks; otherwise into ``RECORDED``.
+    A result without files lists its key file, since an empty ``files`` means unfinished.
+    """
     names = list(names)
     hashes = {name: sha256_of(folder / name) for name in names if name != FRAMES}  # video.json has its hash
     stamps = [(name, _stamp(folder / name)) for name in names if (folder / name).stat().st_size >= LARGE_BYTES]
-    files = dict.fromkeys(names or [KEY_FILE], UNVERIFIED) | (hashes if is_verified else {})
-    return with_entries(key._replace(files=files), [*stamps, *(() if is_verified else hashes.items())])
+    files = dict.fromkeys(names or [KEY_FILE], UNVERIFIED) | (hashes if plans_verify else {})
+    return with_entries(key._replace(files=files), [*stamps, *(() if plans_verify else hashes.items())])
 
 
 def _stamp(path: Path) -> str:

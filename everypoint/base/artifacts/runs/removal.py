@@ -125,7 +125,10 @@ def _delete(files: Iterable[Path]) -> None:
 
 
 def _move_aside(path: Path, root: Path) -> Path | None:
-    """Move a file to a free, visible place, and return that. None if it is gone, or an equal copy is there already."""
+    """Move a file below ``root/edited``, under an unused name and without hidden folders, and return its new path.
+
+    If an identical copy is there already, delete the file instead. Return None then, or if the file has vanished.
+    """
     *folders, name = _names_within(root, path)
     visible = [folder.lstrip(".") for folder in folders if not _HIDDEN_KEY.fullmatch(folder)]
     first = Path(root, EDITED, *visible, name)

@@ -64,6 +64,6 @@ def _has_newer_model(preset: Path, time: float) -> bool:
 
 
 def last_checkpoint(path: Path) -> Path | None:
-    """The newest checkpoint in the folder of a fit, or in that of its preset."""
+    """The newest checkpoint of a fit. ``path`` is its folder, or that of a preset whose latest fit is unfinished."""
     stopped = latest_stopped(path)
     return newest_checkpoint((stopped.folder if stopped else path) / CHECKPOINTS)

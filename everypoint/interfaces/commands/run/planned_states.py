@@ -11,12 +11,14 @@ from everypoint.interfaces.commands.run.job_states import JobState
 REPORT_LOG = "report/report.log"
 
 
-def with_plan(
-    results: Path, jobs: Iterable[JobState], recorded: Mapping[str, Any], *, is_active: bool
+def reconciled_states(
+    results: Path, jobs: Iterable[JobState], driver_states: Mapping[str, Any], *, is_active: bool
 ) -> list[JobState]:
-    """The jobs of a folder. Logs alone decide for shards, and for videos that no run has entered into the record.
+    """Merge the states of jobs from their logs with those from the plan's record and the results on disk.
 
-    ``recorded`` are the states that the last driver has noted, and ``is_active`` tells whether it lives.
+    The log wins for jobs outside the record, such as shards, for running jobs and those of a live driver, and for the
+    unfinished jobs of the last run.
+    ``driver_states`` are those that the last driver has noted, and ``is_active`` tells whether it lives.
     """
     record, states = PlanRecord.load(results), dict[str, str]()
     for video in record.videos:
@@ -24,10 +26,10 @@ def with_plan(
     if record.last:
         key = load_key(results / "report" / KEY_FILE)
         states[REPORT_LOG] = "done" if key and key.files and (results / "report/summary.json").exists() else "waiting"
-    wanted = {*recorded, REPORT_LOG, *_logs_of_last_run(record)}
+    wanted = {*driver_states, REPORT_LOG, *_logs_of_last_run(record)}
     for job in jobs:
         is_planned = job.video in record.videos or job.log in states
-        is_live = job.state == "running" or (is_active and job.log in recorded)
+        is_live = job.state == "running" or (is_active and job.log in driver_states)
         is_published = job.stage == "publish" and states.get(job.log) == "done"  # a driver that stops does that itself
         if not is_planned or is_live or (job.state != "done" and job.log in wanted and not is_published):
             states[job.log] = job.state

@@ -12,7 +12,7 @@ from everypoint.base.artifacts.runs import fit_link
 from everypoint.base.artifacts.runs.heartbeat import RUN_LOCK, last_beats
 from everypoint.errors import InputError, shown, some
 from everypoint.interfaces.commands.run.job_states import JobState, job_states
-from everypoint.interfaces.commands.run.planned_states import with_plan
+from everypoint.interfaces.commands.run.planned_states import reconciled_states
 from everypoint.interfaces.commands.run.stopped import stopped_lines
 from everypoint.pipeline.plan.display.job_logs import recorded_cause, text_of
 from everypoint.pipeline.plan.display.job_record import read_record
@@ -34,7 +34,7 @@ def status(results: Path, *, everything: bool = False) -> str:
         raise InputError(f"{shown(results)} is not a folder of results", cure="name the one that a run writes to")
     drivers, (recorded, written) = last_beats(results / RUN_LOCK), read_record(results)
     jobs = job_states(results, recorded, written, is_active=bool(drivers))
-    jobs = with_plan(results, jobs, recorded, is_active=bool(drivers))
+    jobs = reconciled_states(results, jobs, recorded, is_active=bool(drivers))
     lines = list(_summary(results, jobs, recorded, next(iter(drivers), "")))
     for state, most in MOST_ROWS.items():
         if own := [job for job in jobs if job.state == state]:

@@ -40,7 +40,10 @@ class FailureCauses(logging.Handler):
                 self._by_job[vars(record)["jobid"]] = self._by_thread.pop(threading.get_ident(), "")
 
     def _handle(self, job: Any, postprocess_job: bool = True) -> None:
-        """Without ``postprocess_job``, the job has succeeded, but Snakemake has found fault with its outputs."""
+        """Call Snakemake's handler, record a missing cause if the failure is final, and emit the event ``failed``.
+
+        Without ``postprocess_job``, the job has succeeded, but Snakemake has found fault with its outputs.
+        """
         members = list(job) if job.is_group() else [job]
         ours = {Path(member.log[0]): member for member in members if member.log and rule_of(member)}
         if ours and not postprocess_job:

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from everypoint.base.artifacts.runs.key import KEY_FILE, Key, files_in, load_key
-from everypoint.base.artifacts.runs.records import Records, with_result
+from everypoint.base.artifacts.runs.records import Records, with_fingerprints
 from everypoint.base.artifacts.runs.removal import move_edits_aside, remove
 from everypoint.base.artifacts.runs.store import Store
 from everypoint.data.video.cache import stamp_of
@@ -92,23 +92,25 @@ class KeyedResult:
         self._begin()
         if self.store and self.stage.fits:
             take_over(self.folder, key, self.store)
-        started, found = time.monotonic(), self._stamps()
+        started, found = time.monotonic(), self._undeclared_file_stamps()
         compute()
         key = key._replace(seconds=time.monotonic() - started)
         verify()
-        untouched = [name for name, stamp in self._stamps().items() if found.get(name) == stamp]
+        untouched = [name for name, stamp in self._undeclared_file_stamps().items() if found.get(name) == stamp]
         (made := self._with_files(key, without=untouched)).save(self.folder / KEY_FILE)
         return made
 
-    def _stamps(self) -> dict[str, list[int]]:
-        """Those of the undeclared files beside the outputs. One that the job does not write anew is a user's."""
+    def _undeclared_file_stamps(self) -> dict[str, list[int]]:
+        """The size and time of each undeclared file in the folder. One that the job leaves unchanged is a user's."""
         paths = self.folder.glob("*") if self.stage.outputs and not self.stage.stored else ()
         return {path.name: stamp_of(path) for path in paths if path.is_file() and path.name not in self.stage.outputs}
 
     def _with_files(self, key: Key, without: Collection[str] = ()) -> Key:
         """A key with the files that the folder has now."""
         names = [name for name in files_in(self.folder, self.stage.written) if name not in without]
-        return with_result(key, self.folder, names, is_verified=self.stage.is_published or self.store is not None)
+        return with_fingerprints(
+            key, self.folder, names, plans_verify=self.stage.is_published or self.store is not None
+        )
 
     def _copy_from(self, store: Store) -> bool:
         place = self.stage.folder, self.key.digest
@@ -126,7 +128,10 @@ class KeyedResult:
         return True
 
     def _begin(self, *, restoring: bool = False) -> None:
-        """Mark the folder as unfinished, and remove the files of a finished result. A killed try keeps its own."""
+        """Clear the previous result and, if the stage declares outputs, write a key file that marks it as unfinished.
+
+        The files of an interrupted attempt stay for resuming. When ``restoring``, they are deleted unchecked.
+        """
         folder, root, records = self.folder, self.stage.video_folder(self.folder), Records.of(self.folder)
         if not self.stage.outputs:  # a folder that appears at once, or whose files are restored one by one
             (move_edits_aside if restoring else remove)([folder], records, root=root)

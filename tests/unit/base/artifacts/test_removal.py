@@ -11,7 +11,7 @@ from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import FolderWriter, sha256_of
 from everypoint.base.artifacts.runs import records
 from everypoint.base.artifacts.runs.key import KEY_FILE, Key
-from everypoint.base.artifacts.runs.records import Records, entries_in, with_result
+from everypoint.base.artifacts.runs.records import Records, entries_in, with_fingerprints
 from everypoint.base.artifacts.runs.removal import remove
 from everypoint.base.artifacts.runs.rewriting import RewrittenFiles
 from everypoint.base.artifacts.video import write_video
@@ -22,10 +22,10 @@ from tests.unit.pipeline.stages.test_queries import meta
 KEYED = f"tracks/quick/.{'0' * 20}"
 
 
-def result(folder, *, is_verified=True, **texts):
+def result(folder, *, plans_verify=True, **texts):
     for name, text in texts.items():
         atomic.write_text(folder / name, text)
-    with_result(Key("0" * 20), folder, texts, is_verified=is_verified).save(folder / KEY_FILE)
+    with_fingerprints(Key("0" * 20), folder, texts, plans_verify=plans_verify).save(folder / KEY_FILE)
     return folder
 
 
@@ -37,9 +37,9 @@ def remove_result(folder, root):
     return remove([folder], Records.below(folder), root=root)
 
 
-@pytest.mark.parametrize("is_verified", [True, False])
-def test_all_but_recorded_content_and_working_files_is_moved_aside_with_one_message(tmp_path, caplog, is_verified):
-    folder = result(tmp_path / KEYED, is_verified=is_verified, same="1", edited="2")
+@pytest.mark.parametrize("plans_verify", [True, False])
+def test_all_but_recorded_content_and_working_files_is_moved_aside_with_one_message(tmp_path, caplog, plans_verify):
+    folder = result(tmp_path / KEYED, plans_verify=plans_verify, same="1", edited="2")
     own = {"edited": "3", "copy": "1", ".hidden": "4", "checkpoints/best.pt": "5", "scores.json": "7"}
     working = ("checkpoints/checkpoint-00000010.pt", f"unfinished-{'0' * 20}/state.npz", ".a.partial/b", ".DS_Store")
     for name, text in (own | dict.fromkeys(working, "6")).items():

@@ -163,7 +163,7 @@ def test_a_fit_whose_schedules_stretch_starts_again_and_the_plan_says_why(projec
 def test_plugins_may_depend_on_the_length(project, plugin):
     key = Planned(options_of("omnimotion")).key
     assert plugin.keys() <= key.options.keys()
-    assert "plug-ins" in resuming.length_dependence(key._replace(options={**key.options, **plugin}))
+    assert "plug-ins" in resuming.why_total_steps_matter(key._replace(options={**key.options, **plugin}))
 
 
 def test_no_other_fit_takes_a_checkpoint(project):
@@ -175,6 +175,17 @@ def test_no_other_fit_takes_a_checkpoint(project):
     with former.plan.store.locked("optimize", former.key.digest):  # it is running
         assert Planned(options_of("omnimotion", 20)).begin() == 0
     assert former.begin() == 5
+
+
+def test_a_checkpoint_with_a_damaged_key_file_is_not_replaced_by_an_earlier_one(project):
+    Planned(options_of("omnimotion")).stop(2)
+    longer = Planned(options_of("omnimotion", 20))
+    (shorter,) = Path("results").rglob("checkpoints")
+    shutil.copytree(shorter, kept := Path("kept"))
+    longer.stop(7)
+    shutil.copytree(kept, shorter, dirs_exist_ok=True)
+    (longer.folder / "checkpoints/.key.json").write_text("damaged")
+    assert longer.begin() == 7
 
 
 def test_temporal_windows_survive_a_renaming_but_no_other_length(project):

@@ -8,7 +8,7 @@ import pytest
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.runs.key import KEY_FILE
-from everypoint.base.artifacts.runs.records import with_result
+from everypoint.base.artifacts.runs.records import with_fingerprints
 from everypoint.interfaces.commands.run.clean import clean
 from everypoint.interfaces.commands.run.status import status
 from everypoint.pipeline.plan import flags
@@ -43,7 +43,7 @@ def make(plan, job, text=""):
     folder, key = Path(plan.places.folder(job)), plan.places.key(job)._replace(owner=owner_of(job))
     for name in job.stage.outputs:
         atomic.write_text(folder / name, text or key.digest)
-    with_result(key, folder, job.stage.outputs, is_verified=True).save(folder / KEY_FILE)
+    with_fingerprints(key, folder, job.stage.outputs, plans_verify=True).save(folder / KEY_FILE)
     if job.stage.is_published:
         publish(folder, plan.store)
 
