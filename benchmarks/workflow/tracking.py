@@ -1,5 +1,6 @@
 """Tracks a folder of clips with the package of this checkout, or with that of an earlier commit."""
 
+import contextlib
 import io
 import json
 import os
@@ -42,4 +43,13 @@ def unpack_package(commit: str, folder: Path) -> bool:
     """Write the package of a commit into a folder. Returns False if git has no such commit."""
     if archive := git("archive", "--format=zip", commit, "everypoint"):
         zipfile.ZipFile(io.BytesIO(archive)).extractall(folder)
+        copy_compiled_loops(folder)
     return bool(archive)
+
+
+def copy_compiled_loops(folder: Path) -> None:
+    """Give a copy of the package in this folder numba's cache, whose entries are named by their code."""
+    for file in ROOT.glob("everypoint/**/__pycache__/*.nb[ic]"):
+        (copy := folder / file.relative_to(ROOT)).parent.mkdir(parents=True, exist_ok=True)
+        with contextlib.suppress(FileNotFoundError):  # another process has just replaced it
+            shutil.copy(file, copy)

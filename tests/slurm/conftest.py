@@ -2,7 +2,6 @@
 
 import contextlib
 import copy
-import itertools
 import os
 import re
 import shutil
@@ -17,14 +16,13 @@ from pathlib import Path
 import pytest
 import yaml
 
-from everypoint.config.presets import load_preset
+from tests.slurm import slow_steps
 from tests.slurm.cluster import Cluster, absent, commands
-from tests.unit.motion.training.made import trainer
 from tests.workflow.conftest import ROOT, STARTED, TINY, WILDCARDS, Run, Workflow, add_scene, kill, log_text, sha256
-from tests.workflow.zygote import forking_python
+from tests.workflow.zygote import PRELUDE, forking_python
 
 VIDEOS = ("alpha", "beta", "gamma")
-TRAINING = 15  # s of processor time per optimisation: long enough to be caught at work, twice
+STEPS = round(15 / slow_steps.PAUSE_SECONDS)  # of a fit of 15 s: long enough to be caught at work, twice
 SILENCE = 240  # s without output after which a driver counts as hanging; a busy machine only makes a run longer
 SUBMITTED = re.compile(r"^Job (\d+) has been submitted with SLURM jobid (\d+)", re.MULTILINE)
 MOCK_GPUS = Path(__file__).with_name("mock_gpus")
@@ -63,7 +61,7 @@ class SlurmWorkflow(Workflow):
             "5",
         ]
         path = os.pathsep.join(str(folder) for folder in (ROOT, modules) if folder)
-        environment = {**os.environ, "PYTHONPATH": path, "OMP_NUM_THREADS": "1"}
+        environment = {**os.environ, "PYTHONPATH": path, "OMP_NUM_THREADS": "1", PRELUDE: slow_steps.PRELUDE}
         with open(self.folder / "output.txt", "wb") as file:
             self.driver = subprocess.Popen(
                 [*start, *extra],
@@ -272,19 +270,10 @@ def overrides(steps: int) -> dict:
     return changed
 
 
-def steps_in(seconds: float) -> int:
-    """How many steps of that optimisation this processor takes in so many seconds at its fastest."""
-    made, ends = trainer(load_preset("motion-model", overrides(60))), []
-    for step in range(60):
-        made.step(step)
-        ends.append(time.process_time())
-    return round(seconds / min(b - a for a, b in itertools.pairwise(ends)))
-
-
 @pytest.fixture(scope="session")
 def prepared(workspace):
     """Three videos whose matches are made, here and without SLURM: what is left is the optimisation and after."""
-    folder = workspace(methods=["motion-model"], overrides=overrides(steps_in(TRAINING)))
+    folder = workspace(methods=["motion-model"], overrides=overrides(STEPS))
     for name, scene in zip(VIDEOS, ("two_planes", "parallax", "occluder")):
         add_scene(folder.videos, name, scene, frames=4, truth=False)
     folder.finished("--until", "matches", "queries")

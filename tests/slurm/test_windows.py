@@ -12,7 +12,7 @@ pytestmark = pytest.mark.slurm
 
 
 def test_windows_run_side_by_side_and_a_killed_one_runs_again_alone(workspace):
-    options = small("motion-model", 1000, windows={"frames": 8}, optimize={"checkpoint_seconds": 0.5})
+    options = small("motion-model", 200, windows={"frames": 8}, optimize={"checkpoint_seconds": 0.5})
     folder = workspace(methods=["motion-model"], overrides={"motion-model": options})
     add_scene(folder.videos, "clip", frames=14, truth=False)
     folder.submit()

@@ -6,7 +6,6 @@ import hashlib
 import os
 import re
 import shlex
-import shutil
 import signal
 import subprocess
 import sys
@@ -170,14 +169,6 @@ class Training(Workflow):
     """A folder of the training of PIPs++."""
 
     snakefile, defaults = ROOT / "pips_training" / "Snakefile", {}
-
-
-def copy_compiled_loops(folder: Path) -> None:
-    """Give a copy of the package in this folder numba's cache, whose entries are named by their code."""
-    for file in ROOT.glob("everypoint/**/__pycache__/*.nb[ic]"):
-        (copy := folder / file.relative_to(ROOT)).parent.mkdir(parents=True, exist_ok=True)
-        with contextlib.suppress(FileNotFoundError):  # another test's process has just replaced it
-            shutil.copy(file, copy)
 
 
 def kill(process: subprocess.Popen) -> None:

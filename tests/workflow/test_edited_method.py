@@ -7,7 +7,8 @@ import sys
 
 import pytest
 
-from tests.workflow.conftest import ROOT, Run, add_scene, copy_compiled_loops, sha256
+from benchmarks.workflow.tracking import copy_compiled_loops
+from tests.workflow.conftest import ROOT, Run, add_scene, sha256
 
 SMALL = {
     "flow": {"kind": "dis", "quality": "ultrafast", "gaps": [1]},

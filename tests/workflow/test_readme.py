@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from benchmarks.workflow.tracking import copy_compiled_loops
 from everypoint.__main__ import main
 from everypoint.base.artifacts.stored_tracks import load_tracks
 from everypoint.config.load import parse_config, read_yaml
@@ -15,7 +16,7 @@ from everypoint.config.variants import preset_of
 from everypoint.data.assets.fetch import fetch
 from everypoint.errors import AssetError
 from tests.plugins import page_blocks
-from tests.workflow.conftest import ROOT, add_mp4, copy_compiled_loops, frames_of
+from tests.workflow.conftest import ROOT, add_mp4, frames_of
 
 pytestmark = pytest.mark.slow
 DEMO, RUN, CLUSTER = page_blocks("sh", "../README.md")  # tests/slurm runs the commands of a cluster

@@ -12,10 +12,11 @@ from pathlib import Path
 
 import pytest
 
+from benchmarks.workflow.tracking import copy_compiled_loops
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.stored_tracks import load_tracks
 from tests.plugins import page_blocks
-from tests.workflow.conftest import ROOT, add_mp4, copy_compiled_loops, frames_of, truth_of
+from tests.workflow.conftest import ROOT, add_mp4, frames_of, truth_of
 from tests.workflow.test_chain_page import SHORT, configure, fetch_weights, rows_of
 from tests.workflow.test_commands import contents, paste
 

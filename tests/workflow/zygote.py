@@ -71,7 +71,10 @@ def prepare() -> None:
         importlib.import_module(name)
     sys.modules["snakemake.cli"].get_argument_parser()  # finds all plug-ins, which takes a third of planning
     sys.modules["everypoint.pipeline.stages.framework.declaration"].all_stages()
-    sys.modules["everypoint.config.presets"].load_preset("quick")  # builds the validators of the options
+    presets = sys.modules["everypoint.config.presets"]
+    all_presets = map(presets.load_preset, presets.preset_names())  # builds the validators of the options
+    for code in sys.modules["everypoint.config.extensions.method_code"].code_of_presets(all_presets):
+        code.digests()
     sys.modules["PIL.Image"].preinit()
     cv2, numpy = sys.modules["cv2"], sys.modules["numpy"]
     cv2.cvtColor(numpy.zeros((1, 1, 3), numpy.uint8), cv2.COLOR_RGB2Lab)  # builds its tables, for the cut detector

@@ -7,6 +7,7 @@ import functools
 import hashlib
 import json
 import logging
+import os
 import time
 import uuid
 from collections.abc import Iterable, Mapping
@@ -27,11 +28,13 @@ READOUT = (f"{MOTION}inference.tracker", f"{MOTION}inference.readout", f"{MOTION
 IMPORTED_MODELS = (f"{MOTION}omnimotion.variants.model", f"{MOTION}omnimotion.variants.depth_maps:MODEL")
 CHECKOUT = Path(__file__).absolute().parents[3]
 IMPORTED_AT = time.time()
+INHERITED = "EVERYPOINT_METHOD_DIGESTS"  # the variable in which a driver passes digests on to its jobs
 
 Digests = Mapping[str, str]  # by the path of each file in the checkout
 
 logger = logging.getLogger(__name__)
 _known: dict[str, Digests] = {}  # by the name of the code; after an edit, this process still runs the former code
+_parsed: dict[str, Digests] = {}  # by a hash of all files and the roots
 
 
 class Code(NamedTuple):
@@ -48,10 +51,8 @@ class Code(NamedTuple):
     def digests(self) -> Digests:
         """The digests of its files, as they were when this process first asked."""
         if self.name not in _known:
-            code = module_digests(_package(), map(_reference, self.roots))
-            _known[self.name] = {_path(module): digest for module, digest in code.items()} | {
-                _path(kind.__module__): _defaults_digest(kind) for kind in self.option_classes
-            }
+            defaults = {_path(kind.__module__): _defaults_digest(kind) for kind in self.option_classes}
+            _known[self.name] = _source_digests(self.roots) | defaults
         return _known[self.name]
 
 
@@ -91,6 +92,11 @@ def assume_digests(digests: Mapping[str, Digests]) -> None:
     _known.update(digests)
 
 
+def pass_on_digests() -> None:
+    """Spare child processes the parsing that this one has done, which takes a quarter of a second."""
+    os.environ[INHERITED] = json.dumps(_parsed)
+
+
 def distrust_edited_code(presets: Iterable[Preset]) -> None:
     """Give new digests, which no result has, to the files that were saved after this process imported everypoint.
 
@@ -107,6 +113,17 @@ def _is_saved_since_import(path: str) -> bool:
     return file.exists() and IMPORTED_AT < file.stat().st_mtime <= time.time()  # a file server's clock may be ahead
 
 
+def _source_digests(roots: tuple[str, ...]) -> dict[str, str]:
+    """The digests of the files that some roots use. A job takes those of its driver if no file has changed since."""
+    files = sorted((CHECKOUT / "everypoint" / "motion").rglob("*.py"))
+    version = hashlib.sha256(b"".join(map(Path.read_bytes, files))).hexdigest()
+    name = " ".join([version, *roots])
+    if (digests := json.loads(os.environ.get(INHERITED, "{}")).get(name)) is None:
+        by_module = module_digests(_package(version), map(_reference, roots))
+        digests = _parsed[name] = {_path(module): digest for module, digest in by_module.items()}
+    return digests
+
+
 class _MotionFiles(ProjectFiles):
     """Only the files of ``everypoint/motion/`` that count."""
 
@@ -118,8 +135,9 @@ class _MotionFiles(ProjectFiles):
         return super().file(module)
 
 
-@functools.cache
-def _package() -> Package:
+@functools.lru_cache(1)
+def _package(version: str) -> Package:
+    """The parsed source. Its ``version`` only tells when to parse again."""
     return Package(_MotionFiles("everypoint"), inert_decorators={"operation"})
 
 

@@ -20,6 +20,7 @@ DOWNLOADED_POINTS = 2**21  # positions that stay on the device until the host fe
 LAYERS_ALIVE = 8  # hidden layers and what they are made from that exist at the same time
 SIDE, RAY_SIDE = 256, 96  # longer side of a picture; rays cost far more than a look-up
 SAMPLED = 3  # frames that set the range of the pictures
+CACHED_MAPS = 16  # of depth; the figures of an experiment use several twice
 DEPTH_QUANTILES = (0.0, 0.25, 0.75, 1.0)  # of the depths around a query, which it tries besides its own
 
 
@@ -168,12 +169,12 @@ class Nearness:
 
     def __init__(self, model: VideoModel) -> None:
         side = RAY_SIDE if model.has_rays and not model.guide else SIDE
-        self._model, self._size = model, small_size(model.frame_size, side)
-        frames = np.linspace(0, model.frames - 1, SAMPLED).astype(int).tolist()
-        self._known = {t: depth_map(model, t, self._size) for t in frames}
-        self._near, self._far = np.percentile(list(self._known.values()), (0.5, 99.5))
+        size = small_size(model.frame_size, side)
+        self.depths = functools.lru_cache(CACHED_MAPS)(functools.partial(depth_map, model, size=size))  # by frame
+        frames = sorted(set(np.linspace(0, model.frames - 1, SAMPLED).astype(int).tolist()))
+        self._near, self._far = np.percentile(list(map(self.depths, frames)), (0.5, 99.5))
 
     def __call__(self, frame: int) -> np.ndarray:
         """The picture uint8 [h, w] of a frame; 255 is nearest."""
-        depth = self._known[frame] if frame in self._known else depth_map(self._model, frame, self._size)
+        depth = self.depths(frame)
         return (255 * np.clip((self._far - depth) / max(self._far - self._near, 1e-6), 0, 1)).round().astype(np.uint8)

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import fingerprint_of
-from everypoint.config.extensions.method_code import Digests, assume_digests, code_of_presets
+from everypoint.config.extensions.method_code import Digests, assume_digests, code_of_presets, pass_on_digests
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import ConfigError, ResourceError, ends_with_a_sentence
 from everypoint.pipeline.plan.make import CACHE, make_plan
@@ -51,6 +51,7 @@ def freeze(plan: Plan, keys: dict[str, Any], source: str, forced: Collection[str
     values["code"] = {code.name: code.digests() for code in code_of_presets(plan.presets.values())}
     atomic.write_text(path, json.dumps(values, default=str))  # write_json would sort variants, and lose infinities
     os.environ[VARIABLE] = path.as_posix()
+    pass_on_digests()
 
 
 @ends_with_a_sentence()

@@ -22,6 +22,7 @@ if is_script and "SLURM_STEP_ID" in os.environ and ":freezer:/slurm" not in Path
     ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
 if is_script and not is_broken:
     from everypoint.pipeline.jobs import slurm
+    from tests.slurm.slow_steps import slow_down
 
     if " stage check " in words and slurm.has_gpu():
         import atexit
@@ -31,3 +32,4 @@ if is_script and not is_broken:
         (machine := gpu_machine()).__enter__()
         atexit.register(machine.__exit__, None, None, None)
     slurm.has_gpu = lambda: False
+    slow_down()

@@ -41,6 +41,19 @@ def copy(tmp_path, monkeypatch):
     return folder, before
 
 
+@pytest.mark.slow
+def test_a_job_takes_the_digests_of_its_driver_until_a_file_changes(copy, monkeypatch):
+    folder, before = copy
+    code = fit_code(load_preset("omnimotion"))
+    method_code.pass_on_digests()
+    with monkeypatch.context() as patch:
+        patch.setattr(method_code, "module_digests", pytest.fail)
+        assert code.digests() == before["omnimotion"]
+    replace(folder / "omnimotion/method.py", '{"flow": losses.flow(', '{"flow": 9 * losses.flow(')
+    method_code._known.clear()
+    assert code.digests()[METHOD] != before["omnimotion"][METHOD]
+
+
 def replace(file, old, new):
     text = file.read_text("utf-8")
     assert old in text
