@@ -61,6 +61,8 @@ TINY: dict[str, Any] = {
         },
     },
 }
+# For an experiment whose test looks at no picture of a video. They take most of its time.
+NO_PICTURES: dict[str, Any] = {"figures": {"videos": []}}
 
 
 @dataclass(frozen=True)

@@ -19,7 +19,7 @@ from everypoint.errors import AssetError
 from tests.fakes import cotracker_weights
 from tests.plugins import page_blocks
 from tests.unit.supervision.long_tracks.made import KINDS
-from tests.workflow.conftest import ROOT, Run, add_scene, frames_of, truth_of
+from tests.workflow.conftest import NO_PICTURES, ROOT, Run, add_scene, frames_of, truth_of
 from tests.workflow.zygote import forking_python
 
 pytestmark = pytest.mark.slow
@@ -130,7 +130,7 @@ def test_a_current_result_that_is_named_as_a_target_stays(project):
 
 
 def test_variants_share_their_flows_and_end_in_a_table(project):
-    configure(project, VARIANTS)
+    configure(project, VARIANTS | NO_PICTURES)
     assert "flow" not in typed(project, TABLE).rules
     folder = project / "results/report/experiments/filter"
     rows = rows_of(folder / "table.csv")
@@ -143,7 +143,7 @@ def test_tapvid_is_scored_by_the_papers_protocol(tmp_path):
     points, occluded = truth_of("two_planes", 3)
     scene = {"video": frames_of("two_planes", 3), "points": points, "occluded": occluded}
     (tmp_path / "tapvid_davis.pkl").write_bytes(pickle.dumps({"scene": scene}))
-    typed(tmp_path, ON_TAPVID, dataset="tapvid_davis.pkl")
+    typed(tmp_path, ON_TAPVID, dataset="tapvid_davis.pkl", **NO_PICTURES)
     protocol = atomic.read_json(tmp_path / "results/scene/frames/video.json")
     assert (protocol["height"], protocol["width"]) == (256, 256)
     rows = rows_of(tmp_path / "results/report/experiments/tapvid/table.csv")

@@ -18,7 +18,7 @@ from everypoint.config.reading.checking import deep_merge
 from tests.plugins import install, page_blocks, run_script
 from tests.shared import ROOT
 from tests.unit.supervision.long_tracks.made import images, small
-from tests.workflow.conftest import add_mp4, sha256
+from tests.workflow.conftest import NO_PICTURES, add_mp4, sha256
 from tests.workflow.test_plugin_page import add_pan
 
 PAGE = "change-omnimotion.md"
@@ -43,7 +43,7 @@ def test_the_functions_are_scored_beside_the_preset_and_fitted_again_after_an_ed
     keys = yaml.safe_load(page_blocks("yaml", PAGE)[0])
     base, *variants = keys["variants"].values()
     keys["variants"] = {"base": base, "mine": functools.reduce(deep_merge, variants)}  # one fit for all, to save time
-    work = workspace(**keys, methods=list(keys["variants"]), overrides={"omnimotion-fast": SMALL})
+    work = workspace(**keys | NO_PICTURES, methods=list(keys["variants"]), overrides={"omnimotion-fast": SMALL})
     add_pan(work.videos / "pan")
     work.finished(environment=environment)
     rows = csv.DictReader((work.results / "report/table.csv").read_text("utf-8").splitlines())
@@ -81,7 +81,7 @@ def test_the_depth_loss_learns_from_each_videos_array_with_each_value_of_its_opt
     (tmp_path / "my_omni.py").write_text(DEPTH_LOSS)
     environment = install(tmp_path, "my_omni", {"measured": "my_omni:MeasuredDepth"}, "everypoint.training")
     keys = yaml.safe_load(page_blocks("yaml", PAGE)[1])
-    work = workspace(**keys, methods=list(keys["variants"]), overrides={"omnimotion-fast": SMALL})
+    work = workspace(**keys | NO_PICTURES, methods=list(keys["variants"]), overrides={"omnimotion-fast": SMALL})
     for video, metres in (("near", 0.1), ("far", 10.0)):
         add_pan(work.videos / video)
         np.save(work.videos / f"{video}.metres.npy", np.full((20, 3, 4), metres))

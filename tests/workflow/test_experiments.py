@@ -24,7 +24,7 @@ from everypoint.motion.files import load_model
 from tests.unit.correspondences.features.test_resnet import random_resnet
 from tests.unit.interfaces.viewer.made import open_here
 from tests.unit.supervision.long_tracks.made import small
-from tests.workflow.conftest import ROOT, SIZE, add_scene, frames_of, sha256, truth_of
+from tests.workflow.conftest import NO_PICTURES, ROOT, SIZE, add_scene, frames_of, sha256, truth_of
 
 READY = {path.stem: read_yaml(path) for path in sorted((ROOT / "experiments").glob("*.yaml"))}
 DIS = {"kind": "dis", "quality": "ultrafast"}
@@ -101,7 +101,7 @@ def test_a_ready_experiment_runs(name, benchmark):
     keys = {"dataset": "tapvid_davis.pkl", "videos": None, "results": "results", "frames": {"resize": list(SIZE)}}
     papers = [of | {"videos": 1, "size": list(SIZE)} for of in READY[name].get("table", {}).get("published", ())]
     keys |= {"methods": variants, "seeds": None, "overrides": overrides, "table": {"published": papers}}
-    benchmark.configure(**READY[name] | keys)
+    benchmark.configure(**READY[name] | keys | ({} if name in ("omnimotion", "cadex") else NO_PICTURES))
     benchmark.finished()
     rows = [row for row in table_of(benchmark) if row["mode"] == "strided"]
     papers = [paper for paper in papers if paper["dataset"] == "tapvid-davis"]
@@ -132,7 +132,7 @@ def test_the_variants_of_the_thesis_share_the_long_tracks_of_each_seed(workspace
 
 @pytest.fixture(scope="module")
 def workflow(workspace):
-    folder = workspace(variants=VARIANTS, methods=["base"], overrides={}, exports=["nuke"])
+    folder = workspace(variants=VARIANTS, methods=["base"], overrides={}, exports=["nuke"], **NO_PICTURES)
     add_scene(folder.videos, "short")
     add_scene(folder.videos, "long", frames=10)  # in two temporal windows
     folder.finished()
@@ -210,7 +210,7 @@ def test_scores_during_training_end_at_the_evaluation_and_fit_nothing_again(work
         return [row for row in rows if "average_jaccard" in row]
 
     watched = deep_merge(VARIANTS["base"], {"optimize": {"score_every": 4, "log_every": 2}})
-    folder = workspace(variants={"base": watched}, methods=["base"], overrides={})
+    folder = workspace(variants={"base": watched}, methods=["base"], overrides={}, **NO_PICTURES)
     add_scene(folder.videos, "short")
     add_scene(folder.videos, "long", frames=10)  # in two temporal windows
     folder.finished()

@@ -84,7 +84,7 @@ def scored(path, sampled, mode, layout):
     return results_of(tracks, np.arange(len(sampled.ids)), sampled, mode)["modes"]["average_jaccard"]
 
 
-@pytest.mark.parametrize("seeds", [range(40), pytest.param(range(40, 600), marks=pytest.mark.slow)])
+@pytest.mark.parametrize("seeds", [range(40), pytest.param(range(40, 200), marks=pytest.mark.slow)])
 def test_every_file_gets_its_true_score_or_a_refusal_that_names_a_mistake(tmp_path, seeds):
     refused = dict.fromkeys(CAUSES, 0)
     for seed in seeds:

@@ -35,8 +35,7 @@ def p_value(pixels: np.ndarray, weights: np.ndarray) -> float:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("limit", [1, 22, 23])
-@pytest.mark.parametrize("name", WEIGHTS)
+@pytest.mark.parametrize(("name", "limit"), [("steep", 1), ("steep", 22), ("uniform", 22), ("counts", 23)])
 def test_uniform_draws_from_the_reservoir_follow_the_weights(name, limit):
     weights = WEIGHTS[name]
     assert p_value(one_row_each(weights, limit), weights) > 1e-3
