@@ -125,7 +125,9 @@ def test_the_back_end_for_a_cpu_has_the_plain_values_and_gradients(name, trainin
 def test_the_back_end_for_cuda_has_the_plain_values_and_gradients(name, half, device):
     model = MODELS[name]()
     reference = copy.deepcopy(model).double()
-    assert_agree(model.to(device), Cuda("float32", half_precision=half), reference, HALF if half else FLOAT32)
+    # A CPU only traces the operations. Generating their C++ takes minutes, and test_compiled_step.py does that.
+    with torch.compiler.set_stance(force_backend="aot_eager" if device == "cpu" else None):
+        assert_agree(model.to(device), Cuda("float32", half_precision=half), reference, HALF if half else FLOAT32)
 
 
 @pytest.mark.parametrize("name", MODELS)
