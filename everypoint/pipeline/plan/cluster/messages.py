@@ -17,6 +17,7 @@ FAILED_LAUNCH = re.compile(r"requeued.held|JobHoldMaxRequeue")  # SLURM holds th
 POLICY = "Job violates accounting/QOS policy (job submit limit, user's size and/or time limits)"
 NO_REASON = "it gave no reason"
 IN_PROFILE = "under default-resources in the profile"
+WAS_STOPPED = "was stopped from outside"  # said of a job that has not failed, and that the next run continues
 CURES = {  # by a pattern in the message; the first match counts
     r"configuration source|slurm\.conf|^\S+: No such file|sbatch\W+(No such file|(command )?not found)": (
         "make SLURM's commands work in the shell that starts the driver, for example with `module load slurm`"

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from everypoint.base.artifacts.runs import events
-from everypoint.pipeline.plan.cluster.messages import one_line
+from everypoint.pipeline.plan.cluster.messages import WAS_STOPPED, one_line
 from everypoint.pipeline.plan.display.job_logs import record_cause, recorded_cause, text_of
 from everypoint.pipeline.plan.rule_names import rule_of
 
@@ -50,12 +50,13 @@ class FailureCauses(logging.Handler):
             job.log_error()  # Snakemake logs no failure of the job then
         exception = "".join(self._by_job.pop(member.jobid, "") for member in members)
         self._handle_error(job, postprocess_job=postprocess_job)
-        is_final = job in self._scheduler.failed and not self._scheduler._user_kill  # a stopped job has not failed
+        stop = f"it {WAS_STOPPED}; run again to continue." if WAS_STOPPED in exception else ""
+        is_final = job in self._scheduler.failed and not (self._scheduler._user_kill or stop)
         if is_final and not any(map(recorded_cause, ours)):
             output = "".join(map(text_of, ours)) if postprocess_job else ""
             record_cause(ours, _cause(exception, output))
         for log, member in ours.items():
-            events.tell("failed", job=str(member.log[0]), sentence=recorded_cause(log))
+            events.tell("failed", job=str(member.log[0]), sentence=recorded_cause(log) or stop)
 
 
 def _cause(exception: str, output: str) -> str:

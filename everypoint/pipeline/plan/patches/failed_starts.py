@@ -20,7 +20,7 @@ from snakemake.exceptions import WorkflowError
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.runs.result import record_path
 from everypoint.errors import EXIT_INTERRUPTED, EXIT_TRY_AGAIN, ResourceError
-from everypoint.pipeline.plan.cluster.messages import one_line, with_start_cure
+from everypoint.pipeline.plan.cluster.messages import WAS_STOPPED, one_line, with_start_cure
 
 MAX_BYTES = 20_000  # of the end of the output
 DRAIN_SECONDS = 1  # to wait for the end of the output; a child of the job may keep the pipe open
@@ -54,7 +54,9 @@ def explaining_failed_start(rule: str, log: Path) -> Iterator[None]:
         with _copying_stderr(output):
             yield
     except subprocess.CalledProcessError as error:
-        if error.returncode not in STOPPED and not log.exists():  # Snakemake has removed that of an earlier try
+        if error.returncode in STOPPED:
+            raise WorkflowError(f"{rule} {WAS_STOPPED} (exit code {error.returncode}).") from None
+        if not log.exists():  # Snakemake has removed that of an earlier try
             cause = _cause(output.decode(errors="replace"), error.returncode)
             record = {"rule": rule, "sentence": f"it could not start: {cause}.", "log": str(log)}
             with contextlib.suppress(ResourceError):
