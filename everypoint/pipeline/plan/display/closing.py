@@ -11,7 +11,8 @@ from typing import Any
 
 from everypoint.base.artifacts.runs import events
 from everypoint.pipeline.plan.display.announce import described
-from everypoint.pipeline.plan.display.job_logs import cpu_fall_backs, recorded_cause
+from everypoint.pipeline.plan.display.failures import why_it_ended
+from everypoint.pipeline.plan.display.job_logs import cpu_fall_backs
 from everypoint.pipeline.plan.display.status import Status
 from everypoint.pipeline.plan.display.view import summary
 from everypoint.pipeline.plan.rule_names import label_of, rule_of
@@ -76,7 +77,7 @@ def status_of(workflow: Any, rules: Rules) -> Status:
             status.jobs[log].state = "finished"
     for failed in workflow.scheduler.failed:
         logs = [str(job.log[0]) for job in (failed if failed.is_group() else [failed]) if job.log and rule_of(job)]
-        causes = {log: sentence for log in logs if (sentence := recorded_cause(log))}
+        causes = {log: sentence for log in logs if (sentence := why_it_ended(Path(log)))}
         for log in causes or logs:  # in a group, only the job with a record has failed
             status.jobs[log].state, status.jobs[log].sentence = "failed", causes.get(log, "")
     for video in status.videos:  # a flag such as --until or --batch may have left their jobs out

@@ -17,6 +17,8 @@ from everypoint.pipeline.plan.rule_names import rule_of
 # The lines around the text of an exception: its class and place, and the indented stack.
 DECORATION = re.compile(r'^(\w+(Error|Exception)( in .*, line \d+)?:|  (File ".*|  .*))$', re.MULTILINE)
 
+_stopped: dict[Path, bool] = {}  # by log: whether a signal has ended the job's last try
+
 
 class FailureCauses(logging.Handler):
     """Follows Snakemake's errors, and wraps the scheduler's handling of failed jobs. Create it after ``RetryPolicy``.
@@ -50,13 +52,19 @@ class FailureCauses(logging.Handler):
             job.log_error()  # Snakemake logs no failure of the job then
         exception = "".join(self._by_job.pop(member.jobid, "") for member in members)
         self._handle_error(job, postprocess_job=postprocess_job)
-        stop = f"it {WAS_STOPPED}; run again to continue." if WAS_STOPPED in exception else ""
-        is_final = job in self._scheduler.failed and not (self._scheduler._user_kill or stop)
+        was_stopped = WAS_STOPPED in exception
+        _stopped.update(dict.fromkeys(ours, was_stopped))
+        is_final = job in self._scheduler.failed and not (self._scheduler._user_kill or was_stopped)
         if is_final and not any(map(recorded_cause, ours)):
             output = "".join(map(text_of, ours)) if postprocess_job else ""
             record_cause(ours, _cause(exception, output))
         for log, member in ours.items():
-            events.tell("failed", job=str(member.log[0]), sentence=recorded_cause(log) or stop)
+            events.tell("failed", job=str(member.log[0]), sentence=why_it_ended(log))
+
+
+def why_it_ended(log: Path) -> str:
+    """The recorded cause of a job's failure. A job that was stopped has no record, so that it counts as waiting."""
+    return recorded_cause(log) or (f"it {WAS_STOPPED}; run again to continue." if _stopped.get(log) else "")
 
 
 def _cause(exception: str, output: str) -> str:
