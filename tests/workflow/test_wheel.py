@@ -90,9 +90,9 @@ def test_one_command_tracks_a_video(everypoint, tmp_path):
     assert load_tracks(tmp_path / "results/clip/tracks/chain/tracks.npz").xy.shape[0] == 5
 
 
-def test_the_chains_commands_lead_from_three_videos_to_a_scored_report(everypoint, tmp_path, tmp_path_factory):
+def test_the_chains_commands_lead_from_a_video_to_a_scored_report(everypoint, tmp_path, tmp_path_factory):
     fetch_weights()
-    scenes = "two_planes", "parallax", "occluder"
+    scenes = ["parallax"]  # tests/slurm/test_project.py has several
     for name in scenes:
         add_mp4(tmp_path, name, frames_of(name, 3))
         points, occluded = truth_of(name, 3)
