@@ -29,7 +29,7 @@ from everypoint.errors import EverypointError
 from everypoint.interfaces.commands import stage
 from everypoint.interfaces.commands.run.clean import clean
 from everypoint.interfaces.commands.run.job_states import job_states
-from everypoint.interfaces.commands.run.planned_states import with_plan
+from everypoint.interfaces.commands.run.planned_states import reconciled_states
 from everypoint.pipeline.plan.display.job_record import read_record
 from everypoint.pipeline.plan.in_process import run_stage
 from everypoint.pipeline.shards import store
@@ -401,7 +401,9 @@ def assert_status_agrees_with_a_dry_run(work, story):
     planned = set(re.findall(r"^    log: results/([^/]+)/", work.finished("-n").output, re.MULTILINE))
     logged = job_states(work.results, *read_record(work.results), is_active=False)
     undone = {
-        job.video or "report" for job in with_plan(work.results, logged, {}, is_active=False) if job.state != "done"
+        job.video or "report"
+        for job in reconciled_states(work.results, logged, {}, is_active=False)
+        if job.state != "done"
     }
     assert planned <= undone if story[-1] == "kill" else planned == undone, (planned, undone, story)
 
