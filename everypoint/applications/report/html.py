@@ -7,6 +7,7 @@ policy allows no other style or script. Names are only inserted as escaped text.
 from __future__ import annotations
 
 import base64
+import functools
 import hashlib
 import os
 import urllib.parse
@@ -73,14 +74,6 @@ def write_report(
         software: from :func:`everypoint.applications.report.software.software_used`.
         experiment: the methods to compare, in the page and in files beside it.
     """
-    environment = jinja2.Environment(
-        loader=jinja2.FileSystemLoader(TEMPLATES),
-        autoescape=True,
-        undefined=jinja2.StrictUndefined,
-        trim_blocks=True,
-        lstrip_blocks=True,
-    )
-    environment.filters.update(time=tables.time_text, memory=tables.memory)
     results, runs = Path(out_html).parent, experiment.runs if experiment else {of: [of] for of in presets_of(videos)}
     comparisons = compare(videos, experiment) if experiment else []
     context = page_context(Path(out_html), videos, options, software, runs, comparisons)
@@ -91,15 +84,28 @@ def write_report(
         figures = [f"{folder.relative_to(results).as_posix()}/{name.stem}.pdf" for name in experiment.figure_names]
     lines = score_lines(comparisons or compare(videos, Experiment(runs, "")))
     atomic.write_json(results / SCORES_FILE, {"lines": lines, "figures": figures})
-    template = environment.get_template("report.html.j2")
 
     def write(file: Any) -> None:
-        for piece in template.generate(context):  # so that the frames of only one video are in memory at a time
+        for piece in page_template().generate(context):  # so that only one video's frames are in memory at a time
             file.write(piece.encode("utf-8", "replace"))
 
     table = metrics_csv(videos, runs).encode("utf-8", "replace")  # file names may contain undecodable bytes
     atomic.write_bytes(out_csv, table)
     atomic.write_with(out_html, write)
+
+
+@functools.cache
+def page_template() -> jinja2.Template:
+    """The compiled template of the page. Compiling it takes longer than writing a small report."""
+    environment = jinja2.Environment(
+        loader=jinja2.FileSystemLoader(TEMPLATES),
+        autoescape=True,
+        undefined=jinja2.StrictUndefined,
+        trim_blocks=True,
+        lstrip_blocks=True,
+    )
+    environment.filters.update(time=tables.time_text, memory=tables.memory)
+    return environment.get_template("report.html.j2")
 
 
 def page_context(

@@ -1,7 +1,9 @@
 """Finds the functions that change a motion model or its training. See ``docs/change-omnimotion.md``."""
 
 import contextlib
+import functools
 import inspect
+import sys
 from collections.abc import Callable, Iterator, Mapping
 from contextvars import ContextVar
 from importlib.metadata import EntryPoint, entry_points
@@ -36,6 +38,12 @@ def passed_functions() -> Functions:
 
 def entry_point_of(name: str) -> EntryPoint:
     """The entry point of an installed function; raises :class:`MissingPackageError` if there is none."""
+    return _find_entry_point(name, tuple(sys.path))
+
+
+@functools.cache
+def _find_entry_point(name: str, _search_path: tuple[str, ...]) -> EntryPoint:
+    """Each search reads the metadata of all packages. A failed one is not cached, so a later installation counts."""
     installed = entry_points(group=GROUP)
     entries = {entry.value: entry for entry in installed.select(name=name)}
     if not entries:

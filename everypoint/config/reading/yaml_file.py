@@ -25,9 +25,10 @@ _NUMBERS = {  # without YAML 1.1's octal 0010, its 1:30 in the base of 60, and i
 }
 _BOOLEAN = "tag:yaml.org,2002:bool"
 _DROPPED = {*_NUMBERS, "tag:yaml.org,2002:timestamp"}
+SafeLoader: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # libyaml's is ten times as fast, but optional
 
 
-class _StrictLoader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # type: ignore[misc]
+class _StrictLoader(SafeLoader):
     """YAML without a silent last-one-wins for a key that is written twice. Keys are text, also 0012 and off."""
 
     yaml_implicit_resolvers = {  # noqa: RUF012 - as PyYAML wants it

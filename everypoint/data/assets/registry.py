@@ -23,6 +23,7 @@ from pydantic import (
     model_validator,
 )
 
+from everypoint.config.reading.yaml_file import SafeLoader
 from everypoint.errors import AssetError, ConfigError, nearest
 
 BUILT_IN = Path(__file__).with_name("registry.yaml")
@@ -166,7 +167,7 @@ def _registry(extra: str | None) -> dict[str, Asset]:
 def load_registry(path: Path) -> dict[str, Asset]:
     """The assets of one registry file; raises :class:`ConfigError`, which names the invalid entry and key."""
     try:
-        entries = yaml.safe_load(path.read_text(encoding="utf-8"))
+        entries = yaml.load(path.read_text(encoding="utf-8"), SafeLoader)
     except (OSError, UnicodeDecodeError, yaml.YAMLError) as error:
         raise ConfigError(f"the asset registry {path} cannot be read", " ".join(str(error).split())) from error
     if not isinstance(entries, dict) or not all(isinstance(entry, dict) for entry in entries.values()):

@@ -15,14 +15,13 @@ import yaml
 from everypoint.base.artifacts.atomic import LONG_PATHS
 from everypoint.base.host import system
 from everypoint.config.load import read_yaml
-from everypoint.config.reading.yaml_file import utf8_text
+from everypoint.config.reading.yaml_file import SafeLoader, utf8_text
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import ConfigError, ends_with_a_sentence
 from everypoint.pipeline.jobs import memory
 from everypoint.pipeline.plan.make import make_plan
 from everypoint.pipeline.plan.plan import Plan
 
-SNAKEMAKES = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 DEFAULT_LIMIT = (100, 1)  # Snakemake's --max-jobs-per-timespan: jobs, seconds
 DEEPEST = 147  # characters of the longest path of a temporary file below the folder of its video
 
@@ -37,7 +36,7 @@ def default_config(basedir: str | os.PathLike[str]) -> Path:
 def check_yaml(files: Iterable[str | os.PathLike[str]]) -> list[str]:
     """The names of these files. Ends the process when one is not YAML, holds a key twice or is read otherwise."""
     for file in files:
-        if read_yaml(file) != (yaml.load(utf8_text(file), SNAKEMAKES) or {}):  # which it hands us
+        if read_yaml(file) != (yaml.load(utf8_text(file), SafeLoader) or {}):  # what Snakemake hands us
             why = "Snakemake reads numbers such as 0010, 1:30 and 2026-01-02, and keys such as off, in another way"
             raise ConfigError(f"{file} cannot be used", why, "put them in quotation marks, or use everypoint run")
     return [str(file) for file in files]

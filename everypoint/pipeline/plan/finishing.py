@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from everypoint.applications.report.collect import collect
-from everypoint.base.artifacts.runs.key import KEY_FILE, load_key
+from everypoint.base.artifacts.runs.key import KEY_FILE, load_finished_key, load_key
 from everypoint.base.artifacts.runs.records import Records
 from everypoint.base.artifacts.runs.removal import move_edits_aside, remove
 from everypoint.errors import EverypointError, ResourceError, ends_with_a_sentence
@@ -83,7 +83,7 @@ def publish_finished(plan: Plan, steps: Iterable[Step]) -> None:
     """Publish what a run has finished although a failure, a signal or a flag such as --until has stopped it early."""
     for step in (step for step in steps if step.stage.is_published):
         folder, target = Path(plan.places.folder(step)), Path(plan.places.documented(step))
-        if (key := load_key(folder / KEY_FILE)) and key.files and (folder / step.stage.result).exists():
+        if (key := load_finished_key(folder)) and (folder / step.stage.result).exists():
             try:
                 if key != load_key(target / KEY_FILE) or not (target / step.stage.result).exists():
                     publish(folder, plan.store)

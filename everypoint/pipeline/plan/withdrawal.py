@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
+from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_finished_key, load_key
 from everypoint.base.artifacts.runs.plan_record import PlanRecord
 from everypoint.base.artifacts.runs.records import Records
 from everypoint.base.artifacts.runs.removal import move_edits_aside
@@ -48,7 +48,7 @@ def withdraw_outdated(plan: Plan, record: PlanRecord) -> None:
 def withdraw_at_the_end(plan: Plan, unfinished: Iterable[Step]) -> None:
     """Withdraw what could not be judged at the start: files without a key that no job has replaced."""
     for step in (step for step in unfinished if step.stage.is_published):
-        if (folder := Path(plan.places.documented(step))).is_dir() and not _finished_key(folder):
+        if (folder := Path(plan.places.documented(step))).is_dir() and not load_finished_key(folder):
             withdraw(step.stage, folder, plan.store)
 
 
@@ -125,13 +125,9 @@ def _published_in(video: Path, without: Collection[Path] = ()) -> Iterator[Publi
             top = video / stage.folder
             pattern = "[!.]*/[!.]*/" if stage.name == "export" else "[!.]*/"
             for folder in top.glob(pattern) if stage.per == "preset" else [top]:
-                if folder not in without and (key := _finished_key(folder)):
+                if folder not in without and (key := load_finished_key(folder)):
                     preset = folder.relative_to(top).parts[0] if stage.per == "preset" else ""
                     yield Published(stage, preset, folder, key)
-
-
-def _finished_key(folder: Path) -> Key | None:
-    return key if (key := load_key(folder / KEY_FILE)) and key.files else None
 
 
 def _mark_as_new(plan: Plan, step: Step) -> None:

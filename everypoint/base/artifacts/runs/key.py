@@ -79,6 +79,11 @@ def load_key(path: str | os.PathLike[str]) -> Key | None:
     return key if is_typed and key.digest.replace("-", "").isalnum() and all(map(stays_inside, key.files)) else None
 
 
+def load_finished_key(folder: Path) -> Key | None:
+    """The key of the result in a folder; None unless that is finished, which it is once its key lists its files."""
+    return key if (key := load_key(folder / KEY_FILE)) and key.files else None
+
+
 def stays_inside(name: str) -> bool:
     """Whether a name from a key file leads to a path within its folder."""
     has_drive = system.WINDOWS and ":" in name

@@ -1,4 +1,4 @@
-"""Files that each run writes anew under the same names, as those of a report. One key file records their content."""
+"""Files that each run writes again under the same names, as those of a report. One key file records their content."""
 
 import contextlib
 from collections.abc import Iterable, Iterator

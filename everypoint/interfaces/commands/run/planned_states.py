@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from everypoint.base.artifacts.runs.key import KEY_FILE, load_key
+from everypoint.base.artifacts.runs.key import load_finished_key
 from everypoint.base.artifacts.runs.plan_record import PlanRecord
 from everypoint.interfaces.commands.run.job_states import JobState
 
@@ -24,8 +24,8 @@ def reconciled_states(
     for video in record.videos:
         states |= {f"{video}/logs/{log}.log": state for log, state in _states_of(results, record, video).items()}
     if record.last:
-        key = load_key(results / "report" / KEY_FILE)
-        states[REPORT_LOG] = "done" if key and key.files and (results / "report/summary.json").exists() else "waiting"
+        is_done = load_finished_key(results / "report") and (results / "report/summary.json").exists()
+        states[REPORT_LOG] = "done" if is_done else "waiting"
     wanted = {*driver_states, REPORT_LOG, *_logs_of_last_run(record)}
     for job in jobs:
         is_planned = job.video in record.videos or job.log in states

@@ -7,13 +7,14 @@ from everypoint.base.artifacts.runs.key import KEY_FILE, UNFINISHED, Key, load_k
 from everypoint.base.artifacts.runs.plan_record import PlanRecord
 from everypoint.base.artifacts.runs.records import FRAMES
 from everypoint.base.artifacts.runs.result import KEYED
+from everypoint.base.artifacts.runs.stopped_fits import CHECKPOINTS
 from everypoint.data.video.cache import recall
 from everypoint.pipeline.stages.framework.declaration import all_stages
 
 INTERMEDIATE = {stage.folder for stage in all_stages().values() if stage.per == "method" and not stage.part_of}
 PUBLISHED = {stage.folder for stage in all_stages().values() if stage.is_published}
 STORED = sorted({stage.folder for stage in all_stages().values() if stage.stored})
-WORK = (f"{UNFINISHED}*", "*.unfinished", "checkpoints", ".*.partial")  # the folders from which jobs resume
+WORK = (f"{UNFINISHED}*", "*.unfinished", CHECKPOINTS, ".*.partial")  # the folders from which jobs resume
 FORMERLY_PLANNED = ".planned.json"  # the intermediate results of the last run of an earlier release
 
 

@@ -17,7 +17,7 @@ from typing import Any, get_origin
 
 from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.base.artifacts.read_errors import retried
-from everypoint.base.artifacts.runs.key import KEY_FILE, Key, load_key
+from everypoint.base.artifacts.runs.key import Key, load_finished_key
 from everypoint.base.artifacts.runs.result import documented_path, with_other_keys
 from everypoint.base.artifacts.runs.store import Store
 from everypoint.config.base import NAMING, Method, Options, method_from, type_arguments
@@ -204,8 +204,8 @@ class Command:
         return flags.key in str(flags.output) or trial.is_in_results(flags.output, flags.video, self._stage.folder)
 
     def _is_finished(self) -> bool:
-        found = load_key(self._folder / KEY_FILE)
-        return bool(found and found.files and found.digest.startswith(self._flags.key)) and not self._is_trial
+        found = load_finished_key(self._folder)
+        return bool(found and found.digest.startswith(self._flags.key)) and not self._is_trial
 
     @functools.cached_property
     def _step(self) -> Step:
@@ -276,7 +276,7 @@ class Command:
         """The folder of the result that this one replaces, if only its options or the user's files were others."""
         wanted = self._derive().parts
         for folder in (documented_path(self._folder), *with_other_keys(self._folder)):
-            if (found := load_key(folder / KEY_FILE)) and found.files:
+            if found := load_finished_key(folder):
                 shared = (found.parts.keys() | wanted.keys()) - {"options", "files"}
                 if all(found.parts.get(part) == wanted.get(part) for part in shared):
                     return folder

@@ -7,7 +7,15 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from everypoint.base.artifacts import atomic, locks
-from everypoint.base.artifacts.runs.key import EARLIER, KEY_FILE, Key, files_in, load_key, stays_inside
+from everypoint.base.artifacts.runs.key import (
+    EARLIER,
+    KEY_FILE,
+    Key,
+    files_in,
+    load_finished_key,
+    load_key,
+    stays_inside,
+)
 from everypoint.base.artifacts.runs.records import UNFINISHED, Records, entries_in, with_entries
 from everypoint.base.artifacts.runs.removal import move_edits_aside, remove
 from everypoint.base.artifacts.runs.result import KEYED, documented_path, with_other_keys
@@ -24,7 +32,7 @@ logger = logging.getLogger(__name__)
 
 def finished_key(folder: Path) -> Key:
     """The key of the result in a folder; raises :class:`InputError` unless that is finished."""
-    if (key := load_key(folder / KEY_FILE)) is None or not key.files:
+    if (key := load_finished_key(folder)) is None:
         why = "a flag such as --allowed-rules has left out its job, or something has changed since the start"
         raise InputError(f"{folder} has no finished result", why, "run again without such flags")
     return key
@@ -107,7 +115,7 @@ def retire_all(stage: Stage, target: Path, store: Store) -> None:
 
 def _retire(stage: Stage, keyed: Path, results: Iterable[Path], store: Store) -> None:
     """Delete these results in a keyed folder. One stays if its stage is stored, but the store cannot take it."""
-    finished = [path for path in results if (key := load_key(path / KEY_FILE)) and key.files]
+    finished = list(filter(load_finished_key, results))
     for path in finished:
         try:
             keep(stage, path, store)
