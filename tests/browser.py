@@ -16,7 +16,8 @@ from collections.abc import Iterator
 import pytest
 import uvicorn
 
-NAMES = ("chromium", "chromium-browser", "google-chrome", "google-chrome-stable")
+# The first is Chromium without its user interface, which starts and draws much sooner.
+NAMES = ("chromium-headless-shell", "chromium", "chromium-browser", "google-chrome", "google-chrome-stable")
 PATIENCE_MS = 120_000  # for a busy machine; what is right is seen at once
 REQUIRED = "EVERYPOINT_REQUIRE_BROWSER"  # if this variable is set, a missing browser fails the tests that need it
 OFFLINE = (  # so that Chromium connects to nothing but the pages of the tests
@@ -41,8 +42,8 @@ def install() -> str | None:
         return "installing it needs apt-get and root"
     apt = ["apt-get", "-qq", "-o", "Acquire::Retries=1", "-o", "Acquire::http::Timeout=20"]
     environment = os.environ | {"DEBIAN_FRONTEND": "noninteractive"}
-    # Without a font, no text has a width.
-    for arguments in (["update"], ["install", "-y", "--no-install-recommends", "chromium", "fonts-dejavu-core"]):
+    packages = NAMES[0], "fonts-dejavu-core"  # without a font, no text has a width
+    for arguments in (["update"], ["install", "-y", "--no-install-recommends", *packages]):
         subprocess.run([*apt, *arguments], env=environment, stdout=subprocess.DEVNULL, check=False)
     return None if installed() else "apt-get could not install it"
 

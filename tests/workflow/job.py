@@ -6,7 +6,8 @@ import signal
 import socket
 import sys
 
-FORKED = "snakemake", "everypoint", "everypoint.base.host.forkserver"  # the modules that a fork may run
+# The modules that a fork may run.
+FORKED = "snakemake", "everypoint", "everypoint.base.host.forkserver", "everypoint.base.host.worker"
 
 address, *argv = sys.argv[1:]
 words = argv[argv[0] == "-P" :]

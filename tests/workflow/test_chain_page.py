@@ -20,7 +20,7 @@ from tests.fakes import cotracker_weights
 from tests.plugins import page_blocks
 from tests.unit.supervision.long_tracks.made import KINDS
 from tests.workflow.conftest import NO_PICTURES, ROOT, Run, add_scene, frames_of, truth_of
-from tests.workflow.zygote import forking_python
+from tests.workflow.zygote import RENDERS, forking_python
 
 pytestmark = pytest.mark.slow
 PAGE = "chain.md"
@@ -35,6 +35,7 @@ SHORT = KINDS["omnimotion-fast"] | {
     "semantic": None,
     "optimize": {"steps": 10},
 }
+WITHOUT_NETWORKS = SHORT | {"flow": {"kind": "dis", "quality": "ultrafast"}, "features": None}
 
 
 def fetch_weights() -> None:
@@ -52,8 +53,8 @@ def configure(folder: Path, keys: dict) -> None:
     file.write_text(yaml.safe_dump(deep_merge(yaml.safe_load(file.read_text("utf-8")), keys)), "utf-8")
 
 
-def typed(folder: Path, lines: list[str], **more_keys) -> Run:
-    """Run lines of the page, and return the last run. After init, the schedules are shortened."""
+def typed(folder: Path, lines: list[str], short: dict = SHORT, **more_keys) -> Run:
+    """Run lines of the page, and return the last run. After init, all presets get the options ``short``."""
     for line in lines:
         command = [forking_python(), "-m", *shlex.split(line)]
         done = subprocess.run(
@@ -61,7 +62,7 @@ def typed(folder: Path, lines: list[str], **more_keys) -> Run:
         )
         assert done.returncode == 0, done.stdout
         if line.startswith("everypoint init"):
-            configure(folder, deep_merge({"overrides": {"all": SHORT}, "overlay": {"enabled": False}}, more_keys))
+            configure(folder, deep_merge({"overrides": {"all": short}, "overlay": {"enabled": False}}, more_keys))
     return Run(0, done.stdout)
 
 
@@ -139,11 +140,10 @@ def test_variants_share_their_flows_and_end_in_a_table(project):
 
 
 def test_tapvid_is_scored_by_the_papers_protocol(tmp_path):
-    fetch_weights()
     points, occluded = truth_of("two_planes", 3)
     scene = {"video": frames_of("two_planes", 3), "points": points, "occluded": occluded}
     (tmp_path / "tapvid_davis.pkl").write_bytes(pickle.dumps({"scene": scene}))
-    typed(tmp_path, ON_TAPVID, dataset="tapvid_davis.pkl", **NO_PICTURES)
+    typed(tmp_path, ON_TAPVID, WITHOUT_NETWORKS, dataset="tapvid_davis.pkl", **NO_PICTURES)
     protocol = atomic.read_json(tmp_path / "results/scene/frames/video.json")
     assert (protocol["height"], protocol["width"]) == (256, 256)
     rows = rows_of(tmp_path / "results/report/experiments/tapvid/table.csv")
@@ -153,10 +153,10 @@ def test_tapvid_is_scored_by_the_papers_protocol(tmp_path):
     )  # whose figures need all 30 videos
 
 
-def test_the_page_ends_in_a_figure_that_its_commands_draw(tmp_path):
-    fetch_weights()
-    typed(tmp_path, [RENDER[0] + " --frames 4 --size 64x96", *RENDER[1:]])
-    short = {"seeds": [0, 1], "overrides": {"all": {"optimize": {"steps": 10, "score_every": 5}}}}
+def test_the_page_ends_in_a_figure_that_its_commands_draw(tmp_path, monkeypatch):
+    monkeypatch.setenv(RENDERS, "1")
+    typed(tmp_path, [RENDER[0] + " --frames 4 --size 64x96", *RENDER[1:]], WITHOUT_NETWORKS)
+    short = {"seeds": [0], "overrides": {"all": {"optimize": {"steps": 10, "score_every": 5}}}}
     configure(tmp_path, deep_merge(ABLATION, short))
     typed(tmp_path, FIGURE)
     figure = tmp_path / FIGURE[0].split()[-1]

@@ -8,6 +8,7 @@ import pytest
 import everypoint
 from everypoint.base.artifacts import atomic
 from tests.workflow.conftest import add_scene
+from tests.workflow.zygote import RENDERS
 
 pytestmark = pytest.mark.slow
 
@@ -67,7 +68,7 @@ def test_a_grid_of_the_usual_size_joins_the_ground_truth_and_changes_no_score(wo
 
     scored, jaccard = results()
     workflow.configure(**workflow.keys | {"queries": {"grid": 32}, "table": {"name": "main"}})
-    workflow.finished("--", "results/report/experiments/main/videos/clip/grid.pdf")
+    workflow.finished("--", "results/report/experiments/main/videos/clip/grid.pdf", environment={RENDERS: "1"})
     assert results() == ([*scored, *(f"grid-{n}" for n in range(32 * 21))], pytest.approx(jaccard, abs=1e-3))
     pictures = workflow.results / "report/experiments/main/videos/clip"
     assert "Ground truth" in (pictures / "trails.svg").read_text("utf-8")

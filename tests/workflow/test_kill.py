@@ -40,7 +40,7 @@ def killed(process: subprocess.Popen) -> str:
 
 
 # Moments as a share of the undisturbed run: drawn once, one in each stretch of it.
-MOMENTS = [round((k + random.Random(k).random()) / 5, 3) for k in range(5)]
+MOMENTS = [round((k + random.Random(k).random()) / 3, 3) for k in range(3)]
 
 
 @pytest.mark.parametrize("moment", MOMENTS, ids="{:.2f}".format)

@@ -1,4 +1,4 @@
-"""The README's commands and its Python, as a visitor runs them from a fresh clone."""
+"""The README's commands and its Python, as a visitor runs them from a fresh clone, but with a shorter demo."""
 
 import os
 import re
@@ -7,11 +7,12 @@ import sys
 from pathlib import Path
 
 import pytest
+import yaml
 
 from benchmarks.workflow.tracking import copy_compiled_loops
 from everypoint.__main__ import main
 from everypoint.base.artifacts.stored_tracks import load_tracks
-from everypoint.config.load import parse_config, read_yaml
+from everypoint.config.load import deep_merge, parse_config, read_yaml
 from everypoint.config.variants import preset_of
 from everypoint.data.assets.fetch import fetch
 from everypoint.errors import AssetError
@@ -20,6 +21,12 @@ from tests.workflow.conftest import ROOT, add_mp4, frames_of
 
 pytestmark = pytest.mark.slow
 DEMO, RUN, CLUSTER = page_blocks("sh", "../README.md")  # tests/slurm runs the commands of a cluster
+FEW_STEPS = {"optimize": {"steps": 5}}
+BRIEF = {  # the demo's own presets and videos, at a fraction of their cost
+    "frames": {"max_side": 160},
+    "per_video": {"bikes": {"frames": {"max_frames": 4}, "queries": {"grid": 12}}},
+    "overrides": {"omnimotion-fast": FEW_STEPS, "cadex-fast": FEW_STEPS},
+}
 
 
 @pytest.fixture(scope="module")
@@ -47,14 +54,16 @@ def run(command, folder, clone):
 
 
 def test_two_commands_lead_to_the_demos_report(clone):
-    (loops := clone.with_name("loops")).mkdir()
-    copy_compiled_loops(loops)
-    installed = 'make() { cp -R ../loops/. .; command make "$@" BIN="$PROGRAMS" --assume-old=.venv/stamp; }\n'
+    prepared = clone.with_name("prepared")
+    copy_compiled_loops(prepared)
+    (prepared / "demo").mkdir(parents=True)
+    (prepared / "demo/config.yaml").write_text(yaml.safe_dump(deep_merge(read_yaml(ROOT / "demo/config.yaml"), BRIEF)))
+    installed = 'make() { cp -R ../prepared/. .; command make "$@" BIN="$PROGRAMS" --assume-old=.venv/stamp; }\n'
     printed = run(["bash", "-ec", installed + DEMO.replace("URL", '"$URL"')], clone.parent, clone)
     assert re.search(r"^ +report +\S*demo.results.report.html$", printed, re.MULTILINE), printed
     page = (clone / "demo/results/report.html").read_text("utf-8")
     assert all(name in page for name in ("bikes", "quick", "omnimotion-fast", "cadex-fast"))
-    assert run(["git", "status", "--porcelain"], clone, clone) == ""
+    assert run(["git", "status", "--porcelain"], clone, clone) == " M demo/config.yaml\n"
 
 
 def test_the_workflow_tracks_the_videos_of_a_folder(clone, tmp_path):

@@ -2,7 +2,6 @@
 
 import os
 import shlex
-import shutil
 import subprocess
 import sys
 import sysconfig
@@ -17,8 +16,7 @@ from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.stored_tracks import load_tracks
 from tests.plugins import page_blocks
 from tests.workflow.conftest import ROOT, add_mp4, frames_of, truth_of
-from tests.workflow.test_chain_page import SHORT, configure, fetch_weights, rows_of
-from tests.workflow.test_commands import contents, paste
+from tests.workflow.test_chain_page import WITHOUT_NETWORKS, configure, rows_of
 
 pytestmark = pytest.mark.slow
 WORKFLOW = (
@@ -90,27 +88,19 @@ def test_one_command_tracks_a_video(everypoint, tmp_path):
     assert load_tracks(tmp_path / "results/clip/tracks/chain/tracks.npz").xy.shape[0] == 5
 
 
-def test_the_chains_commands_lead_from_a_video_to_a_scored_report(everypoint, tmp_path, tmp_path_factory):
-    fetch_weights()
-    scenes = ["parallax"]  # tests/slurm/test_project.py has several
-    for name in scenes:
-        add_mp4(tmp_path, name, frames_of(name, 3))
-        points, occluded = truth_of(name, 3)
-        atomic.save_npz(tmp_path / f"{name}.annotations.npz", points=points, occluded=occluded)
+def test_the_chains_commands_lead_from_a_video_to_a_scored_report(everypoint, tmp_path):
+    """test_chain_page.py runs them with the networks, and tests/slurm/test_project.py pastes their jobs."""
+    add_mp4(tmp_path, "parallax", frames_of("parallax", 3))
+    points, occluded = truth_of("parallax", 3)
+    atomic.save_npz(tmp_path / "parallax.annotations.npz", points=points, occluded=occluded)
     block = next(text for text in page_blocks("sh", "chain.md") if "everypoint init" in text)
     for program, *arguments in (shlex.split(line, comments=True) for line in block.splitlines()):
-        run = everypoint(*arguments, *["-p"] * (program == "snakemake"), cwd=tmp_path, program=program)
+        run = everypoint(*arguments, cwd=tmp_path, program=program)
         assert run.returncode == 0, run.stdout + run.stderr
         assert "WARNING" not in run.stdout + run.stderr
-        configure(tmp_path, {"overrides": {"all": SHORT}, "overlay": {"enabled": False}})
+        configure(tmp_path, {"overrides": {"all": WITHOUT_NETWORKS}, "overlay": {"enabled": False}})
     rows = rows_of(tmp_path / "results/metrics.csv")
-    assert {row["video"] for row in rows if float(row["average_jaccard"]) > 0.2} == {*scenes, ""}  # the mean
+    assert {row["video"] for row in rows if float(row["average_jaccard"]) > 0.2} == {"parallax", ""}  # the mean
     page = (tmp_path / "results/report.html").read_text("utf-8")
     assert "Rejected by the cycle check" in page
-    assert "Rejected by the appearance check" not in page  # it needs longer gaps than three frames have
-
-    copy = shutil.copytree(
-        tmp_path, tmp_path_factory.mktemp("pasted") / "copy", ignore=shutil.ignore_patterns("results", ".*")
-    )
-    paste(run.stdout + run.stderr, copy, "parallax")
-    assert contents(copy / "results/parallax") == contents(tmp_path / "results/parallax") != {}
+    assert "Rejected by the appearance check" not in page

@@ -23,15 +23,18 @@ import sys
 import tempfile
 import threading
 import traceback
+import weakref
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import Any, BinaryIO, NoReturn
 
 JOB = Path(__file__).with_name("job.py")
 REAL_JOBS = "EVERYPOINT_TEST_REAL_JOBS"  # if this variable is set, a fork starts its children as new interpreters
 PRELUDE = "EVERYPOINT_TEST_PRELUDE"  # code that every fork runs first, such as the fork server of a run's jobs
+RENDERS = "EVERYPOINT_TEST_RENDERS"  # unless this variable is set, figures are plotted, but their files stay blank
 OTHERS = (
     *("PIL.Image", "cv2", "matplotlib.backends.backend_agg", "multiprocessing.spawn", "nbformat", "requests"),
     *("scipy.ndimage", "smart_open", "snakemake.benchmark", "snakemake.cli", "snakemake.report", "torch"),
+    *("matplotlib.figure", "torchvision"),  # timm and transformers import torchvision, and that torch's compiler
 )
 OURS = (
     *(
@@ -43,7 +46,7 @@ OURS = (
         "pipeline.plan.snakefile",
     ),
     *("data.points.reading", "applications.report.html", "trackers.clip", "trackers.quick.step_tracker"),
-    *("applications.report.overlay", "correspondences.flow.agreement"),
+    *("applications.report.overlay", "correspondences.flow.agreement", "data.video.decoding.libav"),
 )
 
 
@@ -75,12 +78,18 @@ def prepare() -> None:
     all_presets = map(presets.load_preset, presets.preset_names())  # builds the validators of the options
     for code in sys.modules["everypoint.config.extensions.method_code"].code_of_presets(all_presets):
         code.digests()
+    sys.modules["everypoint.applications.report.html"].page_template()
     sys.modules["PIL.Image"].preinit()
     cv2, numpy = sys.modules["cv2"], sys.modules["numpy"]
     cv2.cvtColor(numpy.zeros((1, 1, 3), numpy.uint8), cv2.COLOR_RGB2Lab)  # builds its tables, for the cut detector
     importlib.import_module("numba.core.registry").cpu_target.target_context.refresh()  # as before its first loop
     sys.modules["everypoint.base.host.system"].allow_forks()  # OpenCV has started threads for its tables
     os.fsync = os.fstat  # as in tests/conftest.py
+    # Snakemake measures a young job's memory twice per second, and each time the kernel walks through all our pages.
+    commands = sys.modules["everypoint.pipeline.plan.patches.commands"]
+    sys.modules["snakemake.benchmark"].BENCHMARK_INTERVAL_SHORT = commands.SAMPLING
+    for finalizer in list(weakref.finalize._registry):
+        finalizer.atexit = False  # else each fork would unregister torch's operators when it ends
     gc.freeze()  # else a child's garbage collector touches, and so copies, all memory
     gc.set_threshold(20_000)
     gc.enable()
@@ -127,6 +136,11 @@ def answer(connection: socket.socket, python: str) -> None:
     connection.sendall(str(os.waitstatus_to_exitcode(status)).encode())
 
 
+def save_blank(_figure: Any, file: BinaryIO, **_options: Any) -> None:
+    """Stands in for matplotlib's rendering, which takes most of the time of a small experiment."""
+    file.write(b"<svg/>")
+
+
 def become(call: dict[str, Any], files: list[int], python: str) -> NoReturn:
     """Do what a new interpreter with this call's arguments, environment and files (0, 1 and 2) would, and end."""
     code = 1
@@ -141,6 +155,8 @@ def become(call: dict[str, Any], files: list[int], python: str) -> NoReturn:
             sys.executable = sys.modules["everypoint.pipeline.plan.patches.commands"].EVERYPOINT[0] = python
         sys.path[1:1] = filter(None, os.environ.get("PYTHONPATH", "").split(os.pathsep))
         sys.argv = call["argv"][call["argv"][0] == "-P" :]
+        if not os.environ.get(RENDERS):
+            sys.modules["matplotlib.figure"].Figure.savefig = save_blank
         exec(os.environ.get(PRELUDE, ""), {})
         if sys.argv[0] == "-m":
             del sys.argv[0]

@@ -63,7 +63,7 @@ def test_a_table_pools_counts_and_names_the_version_of_each_line(tmp_path):
 @pytest.fixture
 def copied(tmp_path):
     """The probes of a copy of the package, with the records of two trackers."""
-    shutil.copytree(ROOT / "everypoint", tmp_path / "everypoint", ignore=shutil.ignore_patterns("*.pyc"))
+    shutil.copytree(ROOT / "everypoint", tmp_path / "everypoint")
     listed = catalogue().model_copy(update={"probes": catalogue().probes[:1]})
     made = probes.Probes(listed, tmp_path / "records", tmp_path / "store", tmp_path)
     for name in ("chain", "lucas-kanade"):

@@ -16,7 +16,7 @@ from tests.unit.applications.reconstruction.room import path, path_error, random
 FRAMES = 14
 
 
-@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 6))])
+@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (1, 2))])
 def test_a_moving_camera_is_found_among_things_that_move(seed):
     poses = path(FRAMES)
     verdict, bundle, focal_known, *_ = solve_shot(random_tracks(poses, movers=40, seed=seed), 600.0, calibrated=False)

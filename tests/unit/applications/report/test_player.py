@@ -23,6 +23,20 @@ from tests.unit.applications.report.made import meta, metrics, player_files, tra
 from tests.unit.data.video.clips import encode
 
 
+@pytest.fixture(scope="module")
+def shared_browser():
+    with browser() as opened:
+        yield opened
+
+
+@pytest.fixture
+def chromium(shared_browser):
+    """The browser of this file, without the pages of earlier tests, whose players would go on playing."""
+    yield shared_browser
+    for context in shared_browser.contexts:
+        context.close()
+
+
 def test_positions_are_rounded_by_a_fraction_of_a_pixel():
     rng = np.random.default_rng(0)
     xy = rng.uniform([-854, -480], [2 * 854, 2 * 480], (5, 7, 2))
@@ -40,30 +54,29 @@ def test_positions_are_rounded_by_a_fraction_of_a_pixel():
 
 
 @pytest.mark.slow
-def test_the_page_follows_the_track_under_the_pointer(tmp_path):
+def test_the_page_follows_the_track_under_the_pointer(chromium, tmp_path):
     """It opens from disk, without a server."""
     frames, tracks = player_files(tmp_path)  # all points are at (20, 20) in the first of 6 frames and move by (1, 1)
     video = VideoReport("clip", meta(), {"chain": PresetReport(tracks=tracks)}, frames=frames)
     write_report(tmp_path / "report.html", tmp_path / "metrics.csv", [video], ReportOptions(), software_used({}))
     errors = []
-    with browser() as chromium:
-        page = chromium.new_page(viewport={"width": 1200, "height": 900})
-        page.on("pageerror", errors.append)
-        page.on("console", lambda message: errors.append(message.text))
-        page.goto((tmp_path / "report.html").as_uri())
-        canvas, name = page.locator(".player canvas"), page.locator(".picture output")
-        canvas.scroll_into_view_if_needed()
-        scale = canvas.bounding_box()["width"] / 64
-        for frame, text in ((0, "0"), (5, "")):  # in the last frame the point is elsewhere
-            page.locator(".transport input").fill(str(frame))
-            canvas.hover(position={"x": 50, "y": 50})
-            canvas.hover(position={"x": 20 * scale, "y": 20 * scale})
-            assert name.text_content() == text
+    page = chromium.new_page(viewport={"width": 1200, "height": 900})
+    page.on("pageerror", errors.append)
+    page.on("console", lambda message: errors.append(message.text))
+    page.goto((tmp_path / "report.html").as_uri())
+    canvas, name = page.locator(".player canvas"), page.locator(".picture output")
+    canvas.scroll_into_view_if_needed()
+    scale = canvas.bounding_box()["width"] / 64
+    for frame, text in ((0, "0"), (5, "")):  # in the last frame the point is elsewhere
+        page.locator(".transport input").fill(str(frame))
+        canvas.hover(position={"x": 50, "y": 50})
+        canvas.hover(position={"x": 20 * scale, "y": 20 * scale})
+        assert name.text_content() == text
     assert errors == []
 
 
 @pytest.mark.slow
-def test_the_first_screen_has_the_video_and_its_files(tmp_path):
+def test_the_first_screen_has_the_video_and_its_files(chromium, tmp_path):
     """What somebody wants who has tracked one clip, without ground truth."""
     frames, tracks = player_files(tmp_path)
     (tmp_path / "tracks.csv").write_text("id,t\n")
@@ -71,19 +84,18 @@ def test_the_first_screen_has_the_video_and_its_files(tmp_path):
     made = PresetReport(tracks=tracks, table=tmp_path / "tracks.csv", exports=(tmp_path / "after-effects",))
     video = VideoReport("clip", meta(), {"quick": made}, frames=frames)
     write_report(tmp_path / "report.html", tmp_path / "metrics.csv", [video], ReportOptions(), software_used({}))
-    with browser() as chromium:
-        page = chromium.new_page(viewport={"width": 1280, "height": 800})
-        page.goto((tmp_path / "report.html").as_uri())
-        picture = page.locator(".player canvas").bounding_box()
-        assert picture["y"] + picture["height"] < 800
-        for name in ("tracks.csv", "tracks.npz", "after-effects"):
-            link = page.get_by_role("link", name=name)
-            assert link.get_attribute("href") == f"./{name}"
-            assert link.bounding_box()["y"] < 400
+    page = chromium.new_page(viewport={"width": 1280, "height": 800})
+    page.goto((tmp_path / "report.html").as_uri())
+    picture = page.locator(".player canvas").bounding_box()
+    assert picture["y"] + picture["height"] < 800
+    for name in ("tracks.csv", "tracks.npz", "after-effects"):
+        link = page.get_by_role("link", name=name)
+        assert link.get_attribute("href") == f"./{name}"
+        assert link.bounding_box()["y"] < 400
 
 
 @pytest.mark.slow
-def test_a_page_with_scores_opens_playing_all_presets_beside_the_depth_and_the_paint(tmp_path):
+def test_a_page_with_scores_opens_playing_all_presets_beside_the_depth_and_the_paint(chromium, tmp_path):
     frames, tracks = player_files(tmp_path)
     atomic.save_npy(tmp_path / "depth.npy", np.full((6, 12, 16), 255, np.uint8))
     for t in range(6):
@@ -98,22 +110,21 @@ def test_a_page_with_scores_opens_playing_all_presets_beside_the_depth_and_the_p
         "clip", meta(), {"quick": PresetReport(metrics(0.5), tracks=tracks), "model": model}, frames=frames
     )
     write_report(tmp_path / "report.html", tmp_path / "metrics.csv", [video], ReportOptions(), software_used({}))
-    with browser() as chromium:
-        page = chromium.new_page(viewport={"width": 1200, "height": 800})
-        page.goto((tmp_path / "report.html").as_uri())
-        expect(page.locator(".tabs [aria-pressed=true]")).to_have_text("model")
-        for canvas in page.locator(".player canvas").all():
-            expect(canvas).to_be_in_viewport(ratio=1)
-        colour = "document.querySelector('{} canvas').getContext('2d').getImageData(9, 9, 1, 1).data".format
-        page.wait_for_function(f"() => {colour('.depth')}[0] > {colour('.depth')}[2] + 60")  # near is red
-        page.wait_for_function(f"() => {colour('[data-layer=paint]')}[2] > 240")
-        expect(page.locator("[data-preset] output")).to_have_text(["quick", "model"])
-        expect(page.locator(".transport button")).to_have_attribute("aria-label", "Pause")
-        expect(page.locator(".tiles")).to_contain_text("rendered scene")
+    page = chromium.new_page(viewport={"width": 1200, "height": 800})
+    page.goto((tmp_path / "report.html").as_uri())
+    expect(page.locator(".tabs [aria-pressed=true]")).to_have_text("model")
+    for canvas in page.locator(".player canvas").all():
+        expect(canvas).to_be_in_viewport(ratio=1)
+    colour = "document.querySelector('{} canvas').getContext('2d').getImageData(9, 9, 1, 1).data".format
+    page.wait_for_function(f"() => {colour('.depth')}[0] > {colour('.depth')}[2] + 60")  # near is red
+    page.wait_for_function(f"() => {colour('[data-layer=paint]')}[2] > 240")
+    expect(page.locator("[data-preset] output")).to_have_text(["quick", "model"])
+    expect(page.locator(".transport button")).to_have_attribute("aria-label", "Pause")
+    expect(page.locator(".tiles")).to_contain_text("rendered scene")
 
 
 @pytest.mark.slow
-def test_the_player_names_the_sources_frame_and_shows_it_through_a_flat_depth(tmp_path):
+def test_the_player_names_the_sources_frame_and_shows_it_through_a_flat_depth(chromium, tmp_path):
     frames, tracks = player_files(tmp_path)
     save_tracks(tracks, replace(load_tracks(tracks), meta={"start": 95, "stride": 2}))
     atomic.save_npy(frames, np.broadcast_to(np.uint8([20, 235]).repeat(32)[:, None], (6, 48, 64, 3)))
@@ -121,53 +132,47 @@ def test_the_player_names_the_sources_frame_and_shows_it_through_a_flat_depth(tm
     model = PresetReport(tracks=tracks, depth=tmp_path / "depth.npy")
     video = VideoReport("clip", meta(), {"model": model}, frames=frames)
     write_report(tmp_path / "report.html", tmp_path / "metrics.csv", [video], ReportOptions(), software_used({}))
-    with browser() as chromium:
-        page = chromium.new_page()
-        page.goto((tmp_path / "report.html").as_uri())
-        expect(page.locator(".transport output")).to_have_text(re.compile(r"frame\s+99$"))
-        page.get_by_label("Frame", exact=True).fill("5")
-        expect(page.locator(".transport output")).to_have_text("frame 105")
-        canvas = "document.querySelector('.depth canvas')"
-        blue = f"{canvas}.getContext('2d').getImageData({{}} * {canvas}.width, 9, 1, 1).data[2]".format
-        page.wait_for_function(f"() => {blue(0.25)} > 100 && {blue(0.75)} > {blue(0.25)} + 50")
+    page = chromium.new_page()
+    page.goto((tmp_path / "report.html").as_uri())
+    expect(page.locator(".transport output")).to_have_text(re.compile(r"frame\s+99$"))
+    page.get_by_label("Frame", exact=True).fill("5")
+    expect(page.locator(".transport output")).to_have_text("frame 105")
+    canvas = "document.querySelector('.depth canvas')"
+    blue = f"{canvas}.getContext('2d').getImageData({{}} * {canvas}.width, 9, 1, 1).data[2]".format
+    page.wait_for_function(f"() => {blue(0.25)} > 100 && {blue(0.75)} > {blue(0.25)} + 50")
 
 
 @pytest.mark.slow
-def test_the_selected_tab_of_the_depth_is_the_bright_one_in_both_colour_schemes(tmp_path):
+def test_the_selected_tab_of_the_depth_is_the_bright_one_in_both_colour_schemes(chromium, tmp_path):
     frames, tracks = player_files(tmp_path)
     atomic.save_npy(tmp_path / "depth.npy", np.zeros((6, 12, 16), np.uint8))
     models = {name: PresetReport(metrics(0.8), tracks=tracks, depth=tmp_path / "depth.npy") for name in ("a", "b")}
     video = VideoReport("clip", meta(), models, frames=frames)
     write_report(tmp_path / "report.html", tmp_path / "metrics.csv", [video], ReportOptions(), software_used({}))
-    with browser() as chromium:
-        for scheme in ("light", "dark"):
-            page = chromium.new_page(color_scheme=scheme)
-            page.goto((tmp_path / "report.html").as_uri())
-            tabs = [page.locator(".tabs").get_by_text(name, exact=True) for name in ("a", "b")]
-            tabs[1].click()
-            other, selected = (np.median(Image.open(io.BytesIO(tab.screenshot())).convert("L")) for tab in tabs)
-            assert selected > other + 128
+    for scheme in ("light", "dark"):
+        page = chromium.new_page(color_scheme=scheme)
+        page.goto((tmp_path / "report.html").as_uri())
+        tabs = [page.locator(".tabs").get_by_text(name, exact=True) for name in ("a", "b")]
+        tabs[1].click()
+        other, selected = (np.median(Image.open(io.BytesIO(tab.screenshot())).convert("L")) for tab in tabs)
+        assert selected > other + 128
 
 
 @pytest.mark.slow
-def test_on_a_phone_players_are_drawn_before_they_are_seen_and_no_number_is_cut(tmp_path):
+def test_on_a_phone_players_are_drawn_before_they_are_seen_and_no_number_is_cut(chromium, tmp_path):
     frames, tracks = player_files(tmp_path)
     results = {
         name: PresetReport(metrics(0.8), tracks=tracks) for name in ("quick", "best", "omnimotion-fast", "chain")
     }
     videos = [VideoReport(f"clip-{n}", meta(), results, frames=frames) for n in range(3)]
     write_report(tmp_path / "report.html", tmp_path / "metrics.csv", videos, ReportOptions(), software_used({}))
-    with browser() as chromium:
-        page = chromium.new_page(viewport={"width": 390, "height": 700})
-        page.goto((tmp_path / "report.html").as_uri())
-        expect(page.locator(".player canvas").last).not_to_be_in_viewport()
-        opaque = "(canvas) => canvas.getContext('2d').getImageData(99, 99, 1, 1).data[3]"
-        page.wait_for_function(f"() => [...document.querySelectorAll('.player canvas')].every({opaque})")
-        assert (
-            page.evaluate("[...document.querySelectorAll('.scroll')].filter((e) => e.scrollWidth > e.clientWidth)")
-            == []
-        )
-        expect(page.locator(".tiles")).to_contain_text("80.0 %accuracy (average Jaccard)")
+    page = chromium.new_page(viewport={"width": 390, "height": 700})
+    page.goto((tmp_path / "report.html").as_uri())
+    expect(page.locator(".player canvas").last).not_to_be_in_viewport()
+    opaque = "(canvas) => canvas.getContext('2d').getImageData(99, 99, 1, 1).data[3]"
+    page.wait_for_function(f"() => [...document.querySelectorAll('.player canvas')].every({opaque})")
+    assert page.evaluate("[...document.querySelectorAll('.scroll')].filter((e) => e.scrollWidth > e.clientWidth)") == []
+    expect(page.locator(".tiles")).to_contain_text("80.0 %accuracy (average Jaccard)")
 
 
 @pytest.mark.slow_repeats
@@ -187,7 +192,7 @@ def test_a_damaged_file_is_named_and_hides_only_itself(tmp_path, damaged):
 
 
 @pytest.mark.slow
-def test_the_files_of_objects_are_linked_and_those_that_a_copy_lacks_are_named(tmp_path):
+def test_the_files_of_objects_are_linked_and_those_that_a_copy_lacks_are_named(chromium, tmp_path):
     frames, tracks = player_files(tmp_path)
     (tmp_path / "objects/masks").mkdir(parents=True)
     (tmp_path / "objects/objects.csv").write_text("object,t\n")
@@ -197,16 +202,13 @@ def test_the_files_of_objects_are_linked_and_those_that_a_copy_lacks_are_named(t
     video = VideoReport("clip", meta(), {"quick": made}, frames=frames, objects=tmp_path / "objects/masks/video.mp4")
     write_report(tmp_path / "report.html", tmp_path / "metrics.csv", [video], ReportOptions(), software_used({}))
     (tmp_path / "overlay.mp4").unlink()
-    with browser() as chromium:
-        page = chromium.new_page()
-        page.goto((tmp_path / "report.html").as_uri())
-        expect(page.locator(".alert")).to_have_text(
-            "These files are missing beside this page, or damaged: overlay.mp4."
-        )
-        expect(page.locator(".numbers a")).to_have_text(["objects.csv", "masks", "tracks.npz", "trails.mp4"])
-        (tmp_path / "alone").mkdir()
-        page.goto(shutil.copy(tmp_path / "report.html", tmp_path / "alone" / "report.html").as_uri())
-        for name in ("objects/objects.csv", "objects/masks,", "tracks.npz", "trails.mp4"):
-            expect(page.locator(".alert")).to_contain_text(name)
-        expect(page.locator(".numbers a, video")).to_have_count(0)
-        expect(page.locator(".player canvas")).to_be_visible()
+    page = chromium.new_page()
+    page.goto((tmp_path / "report.html").as_uri())
+    expect(page.locator(".alert")).to_have_text("These files are missing beside this page, or damaged: overlay.mp4.")
+    expect(page.locator(".numbers a")).to_have_text(["objects.csv", "masks", "tracks.npz", "trails.mp4"])
+    (tmp_path / "alone").mkdir()
+    page.goto(shutil.copy(tmp_path / "report.html", tmp_path / "alone" / "report.html").as_uri())
+    for name in ("objects/objects.csv", "objects/masks,", "tracks.npz", "trails.mp4"):
+        expect(page.locator(".alert")).to_contain_text(name)
+    expect(page.locator(".numbers a, video")).to_have_count(0)
+    expect(page.locator(".player canvas")).to_be_visible()

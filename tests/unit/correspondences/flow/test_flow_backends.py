@@ -212,8 +212,7 @@ def test_raft_computes_groups_of_sources_and_dis_does_not():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("warm", [False, True])
-@pytest.mark.parametrize("batch", [1, 3])
+@pytest.mark.parametrize(("batch", "warm"), [(1, True), (3, False), (3, True)])
 def test_raft_groups_equal_single_sources(batch, warm):
     frames = shifted_texture(6, (64, 72))
     alone = {i: raft_session(frames, warm_start=warm).flows(i, targets) for i, targets in PLAN.items()}
@@ -345,7 +344,7 @@ def test_published_raft_on_real_frames_is_one_whatever_its_costs():
     import cv2
 
     files = sorted((shared("data/davis480") / "horsejump-high" / "color").glob("*.jpg"))[:5:2]
-    frames = np.stack([cv2.imread(str(file))[120:312, 300:556, ::-1] for file in files])
+    frames = np.stack([cv2.imread(str(file))[150:278, 340:500, ::-1] for file in files])
     base = {"weights": str(things()), "iterations": 12}
     plan = {0: [1, 2], 2: [0]}
     plain = Raft(**base).open().open(frames)

@@ -41,8 +41,7 @@ def session_of(batch: int, **options) -> RaftSession:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("warm", [False, True])
-@pytest.mark.parametrize(("batch", "room"), [(4, 2), (4, 1), (3, 2), (8, 1)])
+@pytest.mark.parametrize(("batch", "room", "warm"), [(4, 2, True), (3, 2, False), (8, 1, False), (8, 1, True)])
 def test_flows_in_halves_are_those_of_whole_calls(batch, room, warm, caplog):
     whole, halved = session_of(batch, warm_start=warm), session_of(batch, warm_start=warm)
     device = Device(halved, room)

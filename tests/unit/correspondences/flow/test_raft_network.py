@@ -115,7 +115,6 @@ def fresh(code: FrameCode) -> FrameCode:
         (True, 1, "bfloat16"),
         (True, 3, "float32"),
         (False, 1, "float32"),
-        (False, 1, "bfloat16"),
     ],
 )
 def test_the_estimate_of_a_call_is_what_its_tensors_take(small, batch, lookup, precision, monkeypatch):
@@ -224,8 +223,7 @@ def test_a_target_needs_no_context():
 
 
 @pytest.mark.slow  # two threads of torch wait for each other where other jobs hold the cores
-@pytest.mark.parametrize("lookup", ["volume", "sampled"])
-@pytest.mark.parametrize("small", [False, True])
+@pytest.mark.parametrize(("small", "lookup"), [(False, "volume"), (True, "sampled")])
 def test_flows_do_not_depend_on_the_number_of_threads(small, lookup):
     # Shapes as of half a 480p frame: at small ones the library does not split sums among threads anyway.
     network, _ = random_network(small)

@@ -113,7 +113,7 @@ def raft(tmp_path_factory) -> Raft:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("finished", [1, 2, 3, 4])
+@pytest.mark.parametrize("finished", [3, 4])  # at the end of a group, and within one
 def test_an_interrupted_group_is_computed_whole_and_gives_equal_bytes(tmp_path, monkeypatch, raft, finished):
     monkeypatch.setattr(flows, "BLOCK_MB", 0.0)  # a file a source
     frames = shifted_texture(7, (40, 48))

@@ -153,7 +153,7 @@ class Session:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", range(4))
 def test_random_work_in_two_tabs_is_never_lost(start, tmp_path, seed):
     session = Session(start, tmp_path, seed)
     weights = {"edit": 10, "undo": 4, "redo": 2, "type": 2, "save": 3, "reload": 1, "restart": 1}

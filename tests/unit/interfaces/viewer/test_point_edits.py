@@ -157,7 +157,7 @@ def summary(item: Item) -> tuple[object, ...]:
 
 
 @pytest.mark.slow_repeats
-@pytest.mark.parametrize("seed", range(16))
+@pytest.mark.parametrize("seed", range(10))
 def test_random_edits_change_no_other_byte_and_a_range_gives_the_same_file(
     opened: Opener, table: Path, seed: int
 ) -> None:

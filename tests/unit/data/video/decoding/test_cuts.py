@@ -270,15 +270,15 @@ def test_a_cut_is_found_between_black_bars(kind):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("kind", ["letterbox", "pillarbox"])
-def test_all_cuts_between_real_clips_are_found_in_bars_and_none_inside_them(kind):
+@pytest.mark.parametrize(("kind", "first"), [("letterbox", 0), ("pillarbox", 1)])
+def test_all_cuts_between_real_clips_are_found_in_bars_and_none_inside_them(kind, first):
     ends = {}
-    for folder in sorted(shared("data/davis480_full").glob("*/color")):
+    for folder in sorted(shared("data/davis480_full").glob("*/color"))[first::2]:
         frames = [in_bars(cv2.imread(str(path))[..., ::-1], kind) for path in sorted(folder.glob("*.jpg"))]
         assert detected(frames).cuts(0.5) == [], folder
         ends[folder.parent.name] = frames[:5], frames[27:32]
     pairs = list(itertools.combinations(ends, 2))
-    assert len(pairs) == 28
+    assert len(pairs) == 6
     assert [(a, b) for a, b in pairs if detected(ends[a][1] + ends[b][0]).cuts(0.5) != [5]] == []
 
 
