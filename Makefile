@@ -27,6 +27,8 @@ PATIENCE ?= 600
 WATCHDOG := -o faulthandler_timeout=$(PATIENCE) -o faulthandler_exit_on_timeout=true --max-worker-restart 0
 # Types are checked in all files but those that are older than this check. Their list gets no new entries.
 TYPED = $(filter-out $(shell cat .ci/untyped.txt),$(shell find everypoint -name '*.py'))
+# Without it, Python compiles each module when it is first imported, which it cannot do in a read-only environment.
+BYTECODE ?= --compile-bytecode
 ITSELF := --no-deps --no-build-isolation --editable .
 IMAGE ?= everypoint.sif
 # The base of the image comes from debootstrap, which needs root and must know the release. Without a mirror, it is Python's Docker image.
@@ -140,7 +142,7 @@ $(STAMP): requirements.lock $(OLDER_TORCH) pyproject.toml .python-version
 	@$(PRINT_LOCK) > .venv/all.lock
 	@awk '/^[a-z0-9]/ {part = /^uv==/ ? "uv" : "rest"} part {print > (".venv/" part ".lock")}' .venv/all.lock
 	@if $(PIP) --require-hashes -r .venv/uv.lock; then \
-	    $(UV) --compile-bytecode --require-hashes -r .venv/all.lock && $(UV) $(ITSELF); \
+	    $(UV) $(BYTECODE) --require-hashes -r .venv/all.lock && $(UV) $(ITSELF); \
 	else \
 	    echo "everypoint: uv is not available here; pip installs the same, more slowly"; \
 	    $(PIP) --require-hashes -r .venv/rest.lock && $(PIP) $(ITSELF); \

@@ -114,6 +114,12 @@ def locks_released():
     assert "heartbeat" not in [thread.name for thread in threading.enumerate()]
 
 
+@pytest.fixture
+def barely_enlarged(monkeypatch):
+    """Trackers enlarge tiny clips to 16 times their pixels. For a test that is not about accuracy, 2 or 3 suffice."""
+    monkeypatch.setattr("everypoint.config.trackers.PIXELS", 80 * 120)
+
+
 @pytest.fixture(scope="session", autouse=True)
 def textures_cached():
     """Most scenes have the same few seeds, and their textures take longer than rendering a small video."""

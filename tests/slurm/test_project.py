@@ -7,12 +7,12 @@ import pytest
 import yaml
 
 from everypoint import load_tracks
-from tests.slurm.conftest import VIDEOS
 from tests.workflow.conftest import add_scene
 from tests.workflow.test_chain_page import FIRST_RUN, ON_SLURM, fetch_weights, rows_of, typed
 from tests.workflow.test_commands import contents, paste
 
 pytestmark = pytest.mark.slurm
+VIDEOS = "alpha", "beta"
 
 
 def test_the_chain_ends_in_a_scored_report(workspace, tmp_path):

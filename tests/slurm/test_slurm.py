@@ -12,6 +12,7 @@ from tests.slurm.conftest import VIDEOS, overrides
 from tests.workflow.conftest import add_scene, log_text, sha256
 
 pytestmark = pytest.mark.slurm
+ONLY_FIT = "--until=optimize"
 
 
 # ------------------------------------------------------------------------------------- three videos, with GPUs
@@ -169,10 +170,16 @@ def alone(workspace, prepared):
     return folder
 
 
+def has_undisturbed_tracks(folder, expected) -> bool:
+    """Finish a run of ``ONLY_FIT`` without SLURM, whose jobs start slowly, and compare its tracks."""
+    assert folder.finished().jobs == ["report", "tracks alpha motion-model"]
+    return sha256(folder.tracks("alpha", "motion-model")) == expected["alpha"]
+
+
 def test_preempted_and_then_its_node_dies(alone, expected):
     """The job goes back into the queue both times, under the same number and without using up a try."""
     cluster = alone.cluster
-    alone.submit("--slurm-partition-config", "spare.yaml")
+    alone.submit(ONLY_FIT, "--slurm-partition-config", "spare.yaml")
     number = alone.job("optimize alpha motion-model")
 
     def node() -> str:
@@ -191,10 +198,10 @@ def test_preempted_and_then_its_node_dies(alone, expected):
         run = alone.succeeded()
     finally:
         cluster.start_node(dead)
-    assert run.jobs == ["optimize alpha motion-model", "report", "tracks alpha motion-model"]
+    assert run.jobs == ["optimize alpha motion-model"]
     assert alone.submissions("optimize alpha motion-model") == [number]
     assert "Restarts=2" in cluster.shown(number)
-    assert sha256(alone.tracks("alpha", "motion-model")) == expected["alpha"]
+    assert has_undisturbed_tracks(alone, expected)
     cluster.wait(lambda: cluster.idle() == set(NODES), 60, "the node to come back")
 
 
@@ -204,7 +211,7 @@ def test_a_training_that_is_preempted_without_a_grace_time_loses_no_step(alone, 
     changed = copy.deepcopy(alone.config["overrides"])
     changed["motion-model"]["optimize"]["checkpoint_seconds"] = 3600
     alone.configure(**alone.config | {"overrides": changed})
-    alone.submit("--slurm-partition-config", "sudden.yaml", "--retries", "0")
+    alone.submit(ONLY_FIT, "--slurm-partition-config", "sudden.yaml", "--retries", "0")
     number = alone.job("optimize alpha motion-model")
     alone.until(lambda: "median error" in log_text(log), "the optimisation to be at work")
     assert not alone.steps_saved("alpha")
@@ -214,7 +221,7 @@ def test_a_training_that_is_preempted_without_a_grace_time_loses_no_step(alone, 
     assert alone.resumed_after("alpha") > 0
     assert alone.submissions("optimize alpha motion-model") == [number]
     assert "Restarts=1" in cluster.shown(number)
-    assert sha256(alone.tracks("alpha", "motion-model")) == expected["alpha"]
+    assert has_undisturbed_tracks(alone, expected)
 
 
 def test_the_controller_is_away_for_a_while(alone, expected):
@@ -237,20 +244,20 @@ def test_the_controller_is_away_for_a_while(alone, expected):
 
 def test_the_driver_dies_and_its_job_lives_on(alone, expected):
     """The same command again: the new job waits for the old one, so that there are never two writers."""
-    alone.submit()
+    alone.submit(ONLY_FIT)
     old = alone.job("optimize alpha motion-model")
     alone.until(lambda: alone.is_optimising("alpha"), "the optimisation to be at work")
     alone.kill()
     os.kill(script_of(alone, old), signal.SIGSTOP)  # it shall not be done before the new one has begun
-    alone.submit()
+    alone.submit(ONLY_FIT)
     new = alone.job("optimize alpha motion-model")
     alone.until(lambda: "still running this job" in alone.told(), "the new job to meet the old one")
     assert old in {job for job, *_ in alone.cluster.jobs("running")}
     os.kill(script_of(alone, old), signal.SIGCONT)
     run = alone.succeeded()
-    assert run.jobs == ["optimize alpha motion-model", "report", "tracks alpha motion-model"]
+    assert run.jobs == ["optimize alpha motion-model"]
     assert alone.submissions("optimize alpha motion-model") == [new]
-    assert sha256(alone.tracks("alpha", "motion-model")) == expected["alpha"]
+    assert has_undisturbed_tracks(alone, expected)
     assert all("JobState=COMPLETED" in alone.cluster.shown(job) for job in (old, new))
     log = (alone.results / "alpha" / "logs" / "optimize.motion-model.log").read_text()
     assert "done by the process that this one has waited for" in log
@@ -260,19 +267,19 @@ def test_two_drivers_on_one_store_fit_once_although_a_job_is_preempted(workspace
     """The second driver's job waits for the key, and then takes the model from the store."""
     alone.configure(**alone.config, store=str(alone.folder / "shared"), device="cpu")
     other, cluster = workspace(alone), alone.cluster
-    alone.submit("--slurm-partition-config", "spare.yaml")
+    alone.submit(ONLY_FIT, "--slurm-partition-config", "spare.yaml")
     number = alone.job("optimize alpha motion-model")
     alone.until(lambda: alone.is_optimising("alpha"), "the optimisation to be at work")
     node = cluster.call("squeue", "-h", "-j", number, "-o", "%N").strip()
     cluster.call("sbatch", "-p", "urgent", "-w", node, "--exclusive", "-o", "/dev/null", "--wrap", "true")
     alone.until(lambda: alone.resumed_after("alpha"), "its second life")
     os.kill(script := script_of(alone, number), signal.SIGSTOP)  # it shall not be done before the other has begun
-    other.submit()
+    other.submit(ONLY_FIT)
     other.until(lambda: "another job is computing" in other.logs(), "the second job to wait")
     os.kill(script, signal.SIGCONT)
     for folder in (alone, other):
         folder.succeeded()
-        assert sha256(folder.tracks("alpha", "motion-model")) == expected["alpha"]
+        assert has_undisturbed_tracks(folder, expected)
     assert "restored from" in log_text(other.results / "alpha/logs/optimize.motion-model.log")
     assert len(list(alone.folder.glob("shared/keys/optimize/*/model.pt"))) == 1
 

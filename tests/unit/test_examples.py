@@ -40,6 +40,7 @@ CHEAP = {
 
 
 @pytest.mark.parametrize("module", MODULES, ids=lambda module: module.__name__)
+@pytest.mark.usefixtures("barely_enlarged")
 def test_examples_of_docstrings(module, tmp_path, monkeypatch):
     """They run in a folder with a ``tracks.npz`` of 3 points, and for the interface 8 frames in ``clip.mp4``.
 

@@ -42,6 +42,7 @@ def maps(folder: Path) -> dict[str, np.ndarray]:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("barely_enlarged")
 def test_a_video_and_its_saved_dense_tracks_give_the_same_maps(video, tmp_path, capsys):
     out = tmp_path / "maps"
     frames = ["--start", "1", "--max-frames", "4", "--frame", "2", "--first", "1001"]

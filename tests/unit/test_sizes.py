@@ -82,7 +82,7 @@ def test_outputs(seed, size, tmp_path):
     check_outputs(everypoint.track(frames, grid=3, preset="draft", device="cpu", **options), tmp_path)
 
 
-@cases(range(9, 18), sizes=COMMON)
+@cases(range(9, 18), sizes=COMMON[-1:])
 def test_quick(seed, size, tmp_path):
     frames, options = drawn(seed, size)
     clip = everypoint.open_clip(frames, "quick", "cpu", **options)

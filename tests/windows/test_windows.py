@@ -73,9 +73,10 @@ def weights() -> None:
 
 
 def configure(folder: Path, checkpoint_seconds: float) -> None:
-    """The presets as they are, but with a training that lasts long enough to be stopped twice."""
+    """Cheap tracks, and a training that lasts long enough to be stopped twice. Another test has the defaults."""
     optimize = {"steps": 800, "per_frames": None, "checkpoint_seconds": checkpoint_seconds}
-    config = {"methods": ["quick", "motion-model"], "overrides": {"motion-model": {"optimize": optimize}}}
+    cheap = {"flow": {"quality": "ultrafast"}, "long_tracks": {"per_frame": 100}, "features": None, "semantic": None}
+    config = {"methods": ["motion-model"], "overrides": {"motion-model": cheap | {"optimize": optimize}}}
     (folder / "my.yaml").write_text(yaml.safe_dump(config))
 
 
@@ -110,7 +111,7 @@ def test_files_locks_and_processes(folder):
     assert " skipped" not in python(folder, "-m", "pytest", "-q", "test_system.py")
 
 
-def test_a_run_is_interrupted_and_killed_goes_on_and_then_has_nothing_to_do(folder, weights):
+def test_a_run_is_interrupted_and_killed_goes_on_and_then_has_nothing_to_do(folder):
     def log() -> str:
         return "".join(path.read_text() for path in folder.glob(f"{RESULTS}/*/logs/optimize.*.log"))
 
@@ -140,8 +141,7 @@ def test_a_run_is_interrupted_and_killed_goes_on_and_then_has_nothing_to_do(fold
     assert "frames" not in python(folder, *RUN)
     assert int(re.search(r"resumed after step (\d+)", log())[1]) > first
     (video,) = (path.parent for path in folder.glob(f"{RESULTS}/*/frames"))
-    for preset in ("quick", "motion-model"):
-        assert load_tracks(video / f"tracks/{preset}/tracks.npz").xy.shape[0] == FRAMES
+    assert load_tracks(video / "tracks/motion-model/tracks.npz").xy.shape[0] == FRAMES
     assert (folder / RESULTS / "report.html").is_file()
     assert max(len(str(path.relative_to(video))) for path in video.rglob("*")) < DEEPEST
 

@@ -3,6 +3,7 @@
 Importing Snakemake, and torch in each of its jobs, takes most of the time of a small run. :func:`forking_python` gives
 a program that stands in for ``python``. It is also ``sys.executable`` of the forks, so their children are forked too.
 Killing it kills its fork. Tests of other signals, and of how an interpreter starts, need the real one.
+Limits on a decoder's memory reach only the stand-in; tests/unit/data/video/test_hostile.py has real ones.
 """
 
 import atexit

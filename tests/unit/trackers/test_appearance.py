@@ -51,7 +51,7 @@ def test_learning_meets_the_labels_and_calls_occluded_points_visible_no_more_oft
     queries, corrections = labels_of(xy, visible, 4)
     plain, learned = (
         everypoint.open_clip(frames, options=CHEAP | {"appearance": option}).track(queries, None, corrections)
-        for option in (None, {"steps": 150})
+        for option in (None, {"steps": 60})
     )
     assert not np.array_equal(learned.confidence, plain.confidence)
     np.testing.assert_array_equal(

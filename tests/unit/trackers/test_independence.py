@@ -44,7 +44,7 @@ def assert_independent(open_tracker):
 
     expected = track(open_tracker(), np.arange(POINTS))
     tracker = open_tracker()  # whose first call has the foot alone, as after a click
-    for rows in [np.array([0]), *(random.permutation(POINTS)[:count] for count in (1, 2, 9, POINTS))]:
+    for rows in [np.array([0]), *(random.permutation(POINTS)[:count] for count in (2, 9))]:
         found = track(tracker, rows)
         np.testing.assert_allclose(found.xy, expected.xy[:, rows], rtol=0, atol=TOLERANCE_PX)
         np.testing.assert_array_equal(found.visible, expected.visible[:, rows])

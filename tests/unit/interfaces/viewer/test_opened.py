@@ -15,6 +15,7 @@ from tests.unit.interfaces.viewer import made
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("barely_enlarged")
 def test_clicks_get_the_tracks_of_the_python_interface(tmp_path):
     for t, image in enumerate(render(preset("two_planes", (48, 64), 6), samples=1)):
         cv2.imwrite(str(tmp_path / f"{t}.png"), image[..., ::-1])

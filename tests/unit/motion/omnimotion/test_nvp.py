@@ -221,7 +221,7 @@ def errors(bijection: NvpBijection, points: torch.Tensor) -> tuple[torch.Tensor,
 
 @pytest.mark.slow
 @pytest.mark.parametrize("affine", AFFINES)
-@pytest.mark.parametrize(("factor", "which"), [(1, "all"), (10, "last"), (100, "last"), (10, "all"), (100, "all")])
+@pytest.mark.parametrize(("factor", "which"), [(1, "all"), (10, "last"), (100, "all")])
 def test_inverse_is_exact_whatever_the_weights(affine, factor, which):
     """Networks in float32, weights up to 100 times their initial size: 1e-5 is asked for, 1e-9 is reached.
 

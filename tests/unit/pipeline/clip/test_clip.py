@@ -66,6 +66,7 @@ def test_results_have_their_own_frames(tmp_path, caplog):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("windows", [{}, {"frames": 8}])
+@pytest.mark.usefixtures("barely_enlarged")
 def test_a_saved_model_keeps_its_options_also_after_a_fit_was_reused(tmp_path, windows):
     found = []
     for refine in (True, False):

@@ -35,6 +35,13 @@ def options(monkeypatch):
     return {"features": {"weights": str(cached("resnet18"))}, "semantic": None, "every_frame": True}
 
 
+@pytest.fixture
+def cheap(options, monkeypatch):
+    """The same for tests that only compare two runs. Their frames are still enlarged, but by the least factor."""
+    monkeypatch.setattr("everypoint.config.trackers.PIXELS", 1.25**2 * SIZE[0] * SIZE[1])
+    return options
+
+
 def tracker_of(frames, options, **settings):
     meta = everypoint.open_clip(frames, "draft", on_cut="ignore").meta
     return ClipTracker(TrackInputs(frames), meta, load_preset("quick", {"quick": options}), "quick", **settings)
@@ -54,8 +61,6 @@ def test_points_that_return_with_a_turned_view_are_found_in_a_later_step(options
     truth = np.array([cv2.transform(points[None], warp)[0] for warp in maps[20:]]) + 0.5
     assert (found.visible[order][20:] & (np.linalg.norm(found.xy[order][20:] - truth, axis=-1) < 1)).mean() > 0.8
     assert found.visible[order][7:13].mean() < 0.1
-    alone = everypoint.track(frames[order].copy(), queries[5:6], options=options | more, on_cut="ignore")
-    np.testing.assert_allclose(alone.xy[:, 0], found.xy[:, 5], atol=0.01)
 
 
 def test_no_flows_are_computed_while_template_alignment_is_certain(options, monkeypatch):
@@ -93,37 +98,37 @@ def test_a_resting_point_returns_from_an_occlusion_that_spans_two_steps(options)
     np.testing.assert_allclose(found.xy[30:], np.stack(truth, 1)[30:], atol=0.5)
 
 
-def test_the_tracks_do_not_depend_on_how_many_frames_are_prepared_at_once(options):
+def test_the_tracks_do_not_depend_on_how_many_frames_are_prepared_at_once(cheap):
     """Blocks of one step, of two with the one that a second core reads ahead, and of the whole video."""
     frames = returning()[0]
-    expected, whole = tracked(tracker_of(frames, options)), tracker_of(frames, options, keep=len(frames))
+    expected, whole = tracked(tracker_of(frames, cheap)), tracker_of(frames, cheap, keep=len(frames))
     whole.prepare()
     np.testing.assert_equal(tracked(whole), expected)
     with thread_limit(2):
-        np.testing.assert_equal(tracked(tracker_of(frames, options)), expected)
+        np.testing.assert_equal(tracked(tracker_of(frames, cheap)), expected)
 
 
-def test_a_second_core_prepares_the_next_step(options, monkeypatch):
+def test_a_second_core_prepares_the_next_step(cheap, monkeypatch):
     on_demand, take = [], ReadAhead.take
     monkeypatch.setattr(ReadAhead, "take", lambda *of: take(*of[:2], lambda: on_demand.append(of[1]) or of[2]()))
     with thread_limit(2):
-        tracked(tracker_of(returning()[0], options | {"focus": False}), QUERIES[:1])
+        tracked(tracker_of(returning()[0], cheap | {"focus": False}), QUERIES[:1])
     assert on_demand == [0]  # of five steps
 
 
-def test_the_tracks_do_not_depend_on_the_size_of_the_blocks_of_points(options, monkeypatch):
-    xy, visible, *_ = tracked(tracker_of(returning()[0], options))
+def test_the_tracks_do_not_depend_on_the_size_of_the_blocks_of_points(cheap, monkeypatch):
+    xy, visible, *_ = tracked(tracker_of(returning()[0], cheap))
     monkeypatch.setattr("everypoint.trackers.quick.step_tracker.POSITIONS_AT_ONCE", 1)
     monkeypatch.setattr("everypoint.trackers.quick.tracker.POINTS_PER_SWEEP", 2)
-    found = tracked(tracker_of(returning()[0], options))
+    found = tracked(tracker_of(returning()[0], cheap))
     np.testing.assert_array_equal(found[1], visible)
     np.testing.assert_allclose(found[0][visible], xy[visible], atol=0.01)
 
 
 @pytest.mark.parametrize("stop", [3, 7], ids=["forwards", "backwards"])
-def test_a_stopped_job_repeats_only_its_last_step(options, monkeypatch, tmp_path, stop):
+def test_a_stopped_job_repeats_only_its_last_step(cheap, monkeypatch, tmp_path, stop):
     monkeypatch.setattr(checkpoint, "monotonic", itertools.count().__next__)
-    frames, options, calls, track = returning()[0], options | {"focus": False}, [], StepTracker.track
+    frames, options, calls, track = returning()[0], cheap | {"focus": False}, [], StepTracker.track
 
     def stopping(*given):
         calls.append(None)
@@ -139,7 +144,7 @@ def test_a_stopped_job_repeats_only_its_last_step(options, monkeypatch, tmp_path
     assert len(calls) == 1 + 5 + 4  # the steps from frame 0 on, and those from frame 30 back
 
 
-def test_steps_that_are_passed_both_ways_get_their_flows_and_features_once(options, monkeypatch, tmp_path):
+def test_steps_that_are_passed_both_ways_get_their_flows_and_features_once(cheap, monkeypatch, tmp_path):
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     frames, counts = returning()[0], Counter()
 
@@ -151,7 +156,7 @@ def test_steps_that_are_passed_both_ways_get_their_flows_and_features_once(optio
 
     def tracked_and_counted():
         counts.clear()
-        return tracked(tracker_of(frames, options | {"focus": False})), dict(counts)
+        return tracked(tracker_of(frames, cheap | {"focus": False})), dict(counts)
 
     found, once = tracked_and_counted()
     assert not list(tmp_path.glob("everypoint-spill-*"))

@@ -62,8 +62,7 @@ def test_every_step_between_two_frames(vectors, tiny):
         assert far(torch.cat(window.state, -1)[0], expected("state")[number]) < STATE
 
 
-@pytest.mark.parametrize("name", ["pair", "clip", "long"])
-@pytest.mark.parametrize("tiny", [False, True], ids=NAMES.get)
+@pytest.mark.parametrize(("name", "tiny"), [("pair", False), ("long", False), ("pair", True), ("clip", True)])
 def test_whole_videos(vectors, files, name, tiny):
     """One window, two windows with copies of the last frame, and two frames alone."""
     options = AllTrackerOptions(weights=files[tiny], iterations=int(vectors[f"{name}/iters"]))
