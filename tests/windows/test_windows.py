@@ -75,7 +75,7 @@ def weights() -> None:
 def configure(folder: Path, checkpoint_seconds: float) -> None:
     """Cheap tracks, and a training that lasts long enough to be stopped twice. Another test has the defaults."""
     optimize = {"steps": 800, "per_frames": None, "checkpoint_seconds": checkpoint_seconds}
-    cheap = {"flow": {"quality": "ultrafast"}, "long_tracks": {"per_frame": 100}, "features": None, "semantic": None}
+    cheap = {"flow": {"quality": "ultrafast"}, "long_tracks": {"per_frame": 100}, "features": None}
     config = {"methods": ["motion-model"], "overrides": {"motion-model": cheap | {"optimize": optimize}}}
     (folder / "my.yaml").write_text(yaml.safe_dump(config))
 
@@ -138,6 +138,7 @@ def test_a_run_is_interrupted_and_killed_goes_on_and_then_has_nothing_to_do(fold
     until(lambda: not pythons_in(folder))  # the jobs end with the command
     assert not list(folder.glob(f"{RESULTS}/*/optimize/*/model.pt"))
 
+    configure(folder, checkpoint_seconds=1e9)
     assert "frames" not in python(folder, *RUN)
     assert int(re.search(r"resumed after step (\d+)", log())[1]) > first
     (video,) = (path.parent for path in folder.glob(f"{RESULTS}/*/frames"))
