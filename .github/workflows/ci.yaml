@@ -15,7 +15,7 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 155 # above the sum of the limits in .ci/run, which name the step that hangs
+    timeout-minutes: 175 # above the sum of the limits in .ci/run, which name the step that hangs
     steps:
       - uses: actions/checkout@v7
         with:

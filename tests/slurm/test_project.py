@@ -34,4 +34,7 @@ def test_the_chain_ends_in_a_scored_report(workspace, tmp_path):
     scored = {row["video"] for row in rows_of(folder.results / "metrics.csv") if row["average_jaccard"]}
     assert scored == {*VIDEOS, ""}  # the last rows have the means
     assert len(list(folder.folder.glob("results/*/filter/*/filter.json"))) == len(VIDEOS)
+    page = (folder.results / "report.html").read_text("utf-8")
+    assert "Rejected by the cycle check" in page
+    assert "Rejected by the appearance check" not in page  # it needs longer gaps than three frames have
     assert "SLURM job" in (folder.results / "alpha/logs/optimize.omnimotion-raft.log").read_text()

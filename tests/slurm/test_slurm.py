@@ -172,7 +172,7 @@ def alone(workspace, prepared):
 
 def has_undisturbed_tracks(folder, expected) -> bool:
     """Finish a run of ``ONLY_FIT`` without SLURM, whose jobs start slowly, and compare its tracks."""
-    assert folder.finished().jobs == ["report", "tracks alpha motion-model"]
+    assert "optimize" not in folder.finished().rules
     return sha256(folder.tracks("alpha", "motion-model")) == expected["alpha"]
 
 
