@@ -172,7 +172,8 @@ def alone(workspace, prepared):
 
 def has_undisturbed_tracks(folder, expected) -> bool:
     """Finish a run of ``ONLY_FIT`` without SLURM, whose jobs start slowly, and compare its tracks."""
-    assert "optimize" not in folder.finished().rules
+    jobs = [job.removeprefix("restore_") for job in folder.finished().jobs]  # a shared store may have the tracks
+    assert jobs == ["report", "tracks alpha motion-model"]
     return sha256(folder.tracks("alpha", "motion-model")) == expected["alpha"]
 
 
