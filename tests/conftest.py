@@ -21,6 +21,8 @@ from everypoint.data.assets.cache import cached_file
 from everypoint.data.assets.registry import asset
 
 os.environ.setdefault("EVERYPOINT_REGISTRY", str(Path(__file__).with_name("registry.yaml")))
+if not os.path.exists("/dev/nvidiactl"):  # Triton reads this on import, which any test may cause
+    os.environ.setdefault("TRITON_INTERPRET", "1")
 
 
 def pytest_configure(config):

@@ -71,13 +71,11 @@ def main() -> None:
         "--authors", default="", help="a checkout of OmniMotion's authors, to time its step beside ours"
     )
     parser.add_argument("--steps", type=int, help="of the fits in whole-chain and whole-cadex, if not their presets'")
-    parser.add_argument(
-        "--zoedepth", default="zoedepth-nyu-kitti", help="its weights in whole-cadex: an asset or a file"
-    )
+    parser.add_argument("--depths", default="", help="for whole-cadex: a file in which ZoeDepth NK's maps are ready")
     parser.add_argument("--device", choices=["cuda", "cpu"], default="cuda")
     parser.add_argument("--tiny", action="store_true", help="the least of every part, to try the program itself")
     given = parser.parse_args()
-    settings = json.dumps({name: getattr(given, name) for name in ("device", "tiny", "authors", "steps", "zoedepth")})
+    settings = json.dumps({name: getattr(given, name) for name in ("device", "tiny", "authors", "steps", "depths")})
     commands = {part: [sys.executable, "-m", "benchmarks.speed.gpu_parts", part, settings] for part in given.parts}
     print(measure(commands, 60 * given.minutes))
 

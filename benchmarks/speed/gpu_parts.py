@@ -20,6 +20,7 @@ TESTS = (
     "tests/unit/motion/omnimotion/test_nvp.py",
 )
 PLAIN_REPEATS, FAST_REPEATS = 20, 200  # timed steps per phase
+ZOEDEPTH_SCALE = 1 / 8  # by which `cadex` multiplies the depths of ZoeDepth NK
 
 
 class Settings(NamedTuple):
@@ -29,7 +30,7 @@ class Settings(NamedTuple):
     tiny: bool
     authors: str
     steps: int | None
-    zoedepth: str
+    depths: str
 
 
 def card(settings: Settings) -> Rows:
@@ -111,7 +112,9 @@ def whole_chain(settings: Settings) -> Rows:
 
 def whole_cadex(settings: Settings) -> Rows:
     """`cadex` with all its steps."""
-    yield from _whole("cadex", {"depth": {"weights": settings.zoedepth}}, settings)
+    computed = {"depth": {"weights": "zoedepth-nyu-kitti"}}
+    given = {"depth": {"kind": "file", "folder": settings.depths}, "model": {"prior_scale": ZOEDEPTH_SCALE}}
+    yield from _whole("cadex", given if settings.depths else computed, settings)
 
 
 def _whole(method: str, changes: dict[str, Any], settings: Settings) -> Rows:

@@ -13,7 +13,8 @@ import torch
 from torch import Tensor
 from torch.utils._pytree import tree_leaves, tree_map_only
 
-from everypoint.motion.backends.base import COMPOUND, Backend
+from everypoint.motion.backends.base import Backend
+from everypoint.motion.layers.couplings import Chain
 from everypoint.motion.layers.operations import plain, run_by
 
 # Rounding flips one rectifier in some thousands, which moves gradients by the root of that share.
@@ -59,8 +60,16 @@ def deviations(backend: Backend, trial: Trial) -> Deviations:
     gradient_errors = [Deviation("nothing", 0.0)]
 
     def comparing(operation: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
-        if operation in COMPOUND:
+        if backend.is_compound(operation, arguments):
             return plain(operation)(*arguments, **options)
+        if operation is not Chain.through:
+            return compared(operation, *arguments, **options)
+        chain, points, passes, parts = arguments
+        for one in passes:  # the gradients of two would nearly cancel
+            points = compared(operation, chain, points, [one], parts)
+        return points
+
+    def compared(operation: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
         given, parameters = (arguments, options), trial.parameters
         with backend.step():
             result, found = _with_gradients(operation, tree_map_only(Tensor, _leaf, given), parameters)

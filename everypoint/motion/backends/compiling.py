@@ -17,7 +17,12 @@ VARIANTS = 64  # of one operation that a process may compile; beyond them, it ru
 
 
 def run_compiled(operation: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
-    """Call the compiled form of an operation, which serves all lengths and strides of its tensors."""
+    """Call the compiled form of an operation, which serves all lengths and strides of its tensors.
+
+    Without gradients, the plain form runs. Such calls are too rare to be worth a second compilation.
+    """
+    if not torch.is_grad_enabled():
+        return plain(operation)(*arguments, **options)
     arguments = tuple(value.contiguous() if isinstance(value, Tensor) else value for value in arguments)
     compiled = _compiled(operation)
     for value in arguments:
@@ -25,13 +30,6 @@ def run_compiled(operation: Callable[..., Any], *arguments: Any, **options: Any)
             torch._dynamo.maybe_mark_dynamic(value, 0)
     with torch._dynamo.config.patch(recompile_limit=VARIANTS):
         return compiled(*arguments, **options)
-
-
-def run_compiled_in_training(operation: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
-    """:func:`run_compiled`, but the plain form without gradients. Such calls are too rare for a second compilation."""
-    if torch.is_grad_enabled():
-        return run_compiled(operation, *arguments, **options)
-    return plain(operation)(*arguments, **options)
 
 
 @functools.cache

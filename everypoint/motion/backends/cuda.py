@@ -1,54 +1,87 @@
-"""The back end for CUDA: 16 bits for the hidden layers, and ``torch.compile`` for all other operations."""
+"""The back end for CUDA: kernels with 16 bits for the hidden layers, and ``torch.compile`` for all other operations."""
 
 import contextlib
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any, override
 
+import torch
 import torch.nn.functional as F
 from torch import Tensor
 
-from everypoint.motion.backends import half
-from everypoint.motion.backends.base import COMPOUND, Backend
-from everypoint.motion.backends.compiling import run_compiled_in_training
-from everypoint.motion.layers.gabor import gabor_filter
+from everypoint.motion.backends.base import Backend
+from everypoint.motion.backends.compiling import run_compiled
+from everypoint.motion.backends.probe import Probe
+from everypoint.motion.layers.couplings import Chain, Pass
 from everypoint.motion.layers.grids import rectified_sum
-from everypoint.motion.layers.linear import hidden_layer, perceptron
 from everypoint.motion.layers.operations import plain, run_by
-
-HALF_FORMS: dict[Callable[..., Any], Callable[..., Any]] = {
-    perceptron: half.perceptron,
-    hidden_layer: half.hidden_layer,
-    gabor_filter: half.gabor_filter,
-}
 
 
 class Cuda(Backend):
-    """With ``half_precision``, hidden layers use 16-bit floats. Otherwise they use the precision ``matmul``."""
+    """With ``half_precision``, hidden layers use 16-bit floats. Otherwise they use the precision ``matmul``.
+
+    The kernels are imported on first use, since Triton may be missing.
+    """
 
     def __init__(self, matmul: str, *, half_precision: bool) -> None:
         super().__init__("float16" if half_precision else matmul)
-        self._replacements = {rectified_sum: _compiled_sum} | (HALF_FORMS if half_precision else {})
-        self._sums = half.float32_sums if half_precision else contextlib.nullcontext
+        self._half_precision, self._probe = half_precision, Probe()
 
     @override
     def running(self) -> contextlib.AbstractContextManager[None]:
-        return self._sums()
+        return float32_sums() if self._half_precision else contextlib.nullcontext()
 
     @override
     def step(self) -> contextlib.AbstractContextManager[None]:
-        return run_by(self._run)
+        forms: dict[Any, Callable[..., Tensor]] = {rectified_sum: partial(run_compiled, _gathered_sum)}
+        if self._half_precision:
+            from everypoint.motion.backends.kernels.forms import StepKernels
 
-    def _run(self, operation: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
-        if operation in COMPOUND:
+            forms |= StepKernels().forms()
+        return run_by(partial(self._run, forms))
+
+    @override
+    def is_compound(self, operation: Callable[..., Any], arguments: Sequence[Any]) -> bool:
+        if operation is Chain.through and self._half_precision:
+            return not self._has_kernels(*arguments)
+        return super().is_compound(operation, arguments)
+
+    def _has_kernels(self, chain: Chain, points: Tensor, passes: Sequence[Pass], parts: Any) -> bool:
+        """Whether kernels carry points through this whole chain, as its plain form would."""
+        from everypoint.motion.backends.kernels.forms import StepKernels, kernels_of
+
+        if kernels_of(chain) is None or not len(points):
+            return False
+        with run_by(None), torch.cuda.device_of(points):
+            return self._probe.agrees(StepKernels().through, chain, points, passes[0].frame, parts)
+
+    def _run(
+        self, forms: Mapping[Any, Callable[..., Tensor]], operation: Callable[..., Any], *arguments: Any, **options: Any
+    ) -> Any:
+        """Call an operation's own form for CUDA, or else its compiled one."""
+        if self.is_compound(operation, arguments):
             return plain(operation)(*arguments, **options)
-        with run_by(None):
-            if operation in self._replacements:
-                return self._replacements[operation](*arguments, **options)
-            return run_compiled_in_training(operation, *arguments, **options)
+        with run_by(None):  # the operations within this one stay plain
+            if operation not in forms:
+                return run_compiled(operation, *arguments, **options)
+            tensor = next(value for value in arguments if isinstance(value, Tensor))
+            with torch.cuda.device_of(tensor):  # Triton launches on the current GPU, wherever its tensors are
+                return forms[operation](*arguments, **options)
 
 
-def _compiled_sum(table: Tensor, rows: Tensor, weights: Tensor, slope: float) -> Tensor:
-    return run_compiled_in_training(_gathered_sum, table, rows, weights, slope)
+@contextlib.contextmanager
+def float32_sums() -> Iterator[None]:
+    """Within the block, cuBLAS adds up 16-bit products in float32. A weight's gradient is a sum over all samples.
+
+    By default it may round partial sums to 16 bits; see "Numerical accuracy" in torch's notes.
+    """
+    products = torch.backends.cuda.matmul
+    with contextlib.ExitStack() as restoring:
+        for switch in ("allow_fp16_reduced_precision_reduction", "allow_bf16_reduced_precision_reduction"):
+            if getattr(products, switch):
+                restoring.callback(setattr, products, switch, True)
+                setattr(products, switch, False)
+        yield
 
 
 def _gathered_sum(table: Tensor, rows: Tensor, weights: Tensor, slope: float) -> Tensor:

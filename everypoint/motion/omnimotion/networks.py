@@ -166,11 +166,14 @@ class Conditioner(nn.Module):
         """The code's half of the first layer [T, hidden] from codes [T, C]."""
         return F.linear(self.project(codes), self.first.weight[:, : self.code_features], self.first.bias)
 
+    def layers(self) -> list[Layer]:
+        """The layers that a point passes. The frame part takes the place of the second one's bias."""
+        first = Layer(self.first.weight[:, self.code_features :], None)
+        return [self.point.layer, first, *(linear.layer for linear in self.middle), self.last.layer]
+
     def forward(self, kept: Tensor, part: Tensor) -> Tensor:
         """(s, t) [R, K, 2] from kept coordinates [R, K, 2] and each ray's frame part [R, hidden]."""
-        first = Layer(self.first.weight[:, self.code_features :], None)
-        layers = [self.point.layer, first, *(linear.layer for linear in self.middle), self.last.layer]
-        return perceptron(self.encode(kept), layers, SLOPE, part)
+        return perceptron(self.encode(kept), self.layers(), SLOPE, part)
 
 
 class PlanarAffine(nn.Module):

@@ -2,18 +2,17 @@
 
 import contextlib
 import importlib
-import logging
-import weakref
 from collections.abc import Callable, Sequence
 from types import ModuleType
 from typing import Any, override
 
 import torch
 from torch import Tensor
-from torch.utils._pytree import tree_leaves, tree_map_only
+from torch.utils._pytree import tree_leaves
 
 from everypoint.motion.backends.base import Backend
 from everypoint.motion.backends.cpu import layers
+from everypoint.motion.backends.probe import Probe
 from everypoint.motion.cadex.method import CadexBijection
 from everypoint.motion.layers.couplings import Chain, Pass
 from everypoint.motion.layers.linear import dense, perceptron
@@ -25,10 +24,8 @@ from everypoint.motion.on_tracks.lattice import LatticeBijection
 # The modules of the loops, which are slow to import. Each has the functions ``suits`` and ``through``.
 LOOPS = {NvpBijection: "omnimotion", CadexBijection: "cadex", LatticeBijection: "lattice"}
 POINTS_AT_ONCE = 16384  # of a plain pass, to fit the cache; with fewer, the additional calls cost more than it saves
-PROBES, PROBE_NOISE, PROBE_TOLERANCE = 32, 0.1, 1e-3  # points that compare the loops with the plain form
 
-logger = logging.getLogger(__name__)
-_agreement = weakref.WeakKeyDictionary[Chain, bool]()
+_probe = Probe()
 
 
 class Cpu(Backend):
@@ -54,7 +51,7 @@ class Cpu(Backend):
     def _through(self, chain: Chain, points: Tensor, passes: Sequence[Pass], parts: Any) -> Tensor:
         """Carry points by the chain's loops if it has some, and else plainly, in pieces that fit the cache."""
         loops = self._loops(chain, parts)
-        if loops is not None and len(points) and _agrees(loops, chain, points, passes[0].frame, parts):
+        if loops is not None and len(points) and _probe.agrees(loops.through, chain, points, passes[0].frame, parts):
             return loops.through(chain, points, passes, parts)
         samples_per_ray, found = points.shape[1:-1].numel(), []
         at_once = max(POINTS_AT_ONCE // samples_per_ray, 1)
@@ -71,24 +68,3 @@ class Cpu(Backend):
             return None
         loops = importlib.import_module(f"{__package__}.{name}")
         return loops if loops.suits(chain) else None
-
-
-@torch.no_grad()
-def _agrees(loops: ModuleType, chain: Chain, points: Tensor, frame: Tensor, parts: Any) -> bool:
-    """Whether the loops move a few points both ways as the plain form does. They would ignore an edit of a coupling.
-
-    Each chain is tried once. Its ``parts`` get noise for that, since all forms agree where a chain is the identity.
-    """
-    if chain in _agreement:
-        return _agreement[chain]
-    generator = torch.Generator().manual_seed(0)
-    noisy = tree_map_only(Tensor, lambda of: of + PROBE_NOISE * torch.randn(of.shape, generator=generator), parts)
-    trials = [(chain, points[:PROBES].detach(), [Pass(frame[:PROBES], inverse)], noisy) for inverse in (False, True)]
-    found, true = (torch.stack([form(*given) for given in trials]) for form in (loops.through, plain(Chain.through)))
-    if not true.isfinite().all():  # which tells nothing about the loops
-        return True
-    errors = ((found - true).norm(dim=-1) / true.norm(dim=-1).clamp(min=1)).flatten(1)
-    _agreement[chain] = bool(errors.median(1).values.max() <= PROBE_TOLERANCE)
-    if not _agreement[chain]:
-        logger.warning("%s runs in plain torch, which is slower: its compiled loops differ", type(chain).__name__)
-    return _agreement[chain]

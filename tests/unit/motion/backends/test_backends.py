@@ -46,8 +46,8 @@ def lattice(wild=0.1):
     return model
 
 
-def at_the_limits(bias):
-    model = made_rays.omnimotion(nvp={"layers": 1, "affine": "none", "frequencies": 1, "blocks": 1})
+def at_the_limits(bias, **changes):
+    model = made_rays.omnimotion(nvp={"layers": 1, "affine": "none", "frequencies": 1, "blocks": 1} | changes)
     model.bijection.conditioners[0].last.bias.data.fill_(bias)
     return model
 
@@ -120,6 +120,7 @@ def test_the_back_end_for_a_cpu_has_the_plain_values_and_gradients(name, trainin
     assert "plain torch" not in caplog.text
 
 
+@pytest.mark.usefixtures("large_tiles")
 @pytest.mark.parametrize("name", MODELS)
 @pytest.mark.parametrize("half", [False, True])
 def test_the_back_end_for_cuda_has_the_plain_values_and_gradients(name, half, device):

@@ -8,6 +8,7 @@ from everypoint.motion.backends.check import deviations
 from everypoint.motion.backends.cuda import Cuda
 from everypoint.motion.training.cuda_graph import WARM_UP
 
+pytestmark = pytest.mark.usefixtures("large_tiles")
 SMALL = {  # what a CPU computes in seconds; a GPU takes the published sizes
     "omnimotion": {
         "nvp": {"blocks": 3, "hidden": 32},

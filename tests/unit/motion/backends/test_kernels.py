@@ -1,4 +1,4 @@
-"""Each 16-bit operation against its plain form in float64, in values and gradients."""
+"""Each Triton kernel against its plain form in float64, in values and gradients."""
 
 import itertools
 
@@ -7,6 +7,7 @@ import torch
 
 from everypoint.motion.backends.cuda import Cuda
 from everypoint.motion.layers.gabor import Gabor, gabor_filter
+from everypoint.motion.layers.grids import rectified_sum
 from everypoint.motion.layers.linear import Layer, perceptron
 
 
@@ -17,7 +18,7 @@ def normal(device):
 
 
 def errors(function, tensors, normal):
-    """The relative error of the 16-bit result, and the largest one of its gradients."""
+    """The relative error of the kernel's result, and the largest one of its gradients."""
     narrow = [tensor.clone().requires_grad_() for tensor in tensors]
     exact = [tensor.double().requires_grad_() for tensor in tensors]
     with Cuda("float32", half_precision=True).step():
@@ -36,7 +37,8 @@ def errors(function, tensors, normal):
     ("rays", "samples", "widths", "shared", "slope"),
     [
         (40, 32, (18, 256, 256, 256, 256, 2), 1, 0.01),  # a coupling of OmniMotion
-        (131, 5, (9, 200, 5), 0, 0.0),  # its affine map
+        (131, 5, (9, 200, 5), 0, 0.0),  # its affine map, in sizes that no tile divides
+        (1, 300, (9, 40, 5), 1, 0.0),  # one ray, whose own bias comes last
         (777, 1, (56, 28, 10), None, 0.01),  # a coupling of CaDeX++
     ],
 )
@@ -64,7 +66,15 @@ def test_tiny_gradients_do_not_underflow(normal):
     (usual,) = torch.autograd.grad(total, first.weight, retain_graph=True)
     (tiny,) = torch.autograd.grad(total * 2**-40, first.weight)
     assert usual.count_nonzero() == usual.numel()
-    assert torch.equal(tiny * 2**40, usual)
+    assert (tiny * 2**40 - usual).norm() < 1e-6 * usual.norm()  # a GPU adds the same terms in any order
+
+
+def test_a_point_beyond_the_range_of_float16_stays_finite_and_nan_stays_nan(normal):
+    layers = [Layer(normal(64, 18), normal(64)), Layer(normal(2, 64), normal(2))]
+    x = normal(3, 18)
+    x[1], x[2, 0] = 1e6, torch.nan
+    with Cuda("float32", half_precision=True).step():
+        assert perceptron(x, layers, 0.01).isfinite().all(1).tolist() == [True, True, False]
 
 
 @pytest.mark.parametrize(("rows", "filters", "has_gain"), [(300, 512, True), (515, 72, False)])
@@ -76,3 +86,11 @@ def test_gabor_filter(rows, filters, has_gain, normal):
     gain = [normal(rows, 1, filters)] if has_gain else []
     value, gradient = errors(filtered, [normal(rows, 1, 3) / 2, *parameters, *gain], normal)
     assert max(value, gradient) < 2**-8  # the result and its gradient are rounded to 8 bits, and nothing else is
+
+
+@pytest.mark.parametrize(("points", "width"), [(1000, 56), (37, 5)])
+def test_rectified_sum(points, width, normal):
+    rows = (normal(9, points).abs() * 10).long().clamp(max=29)  # many points share a row
+    given = [normal(30, width), normal(9, points)]
+    value, gradient = errors(lambda table, weights: rectified_sum(table, rows, weights, 0.01), given, normal)
+    assert max(value, gradient) < 1e-5
