@@ -68,7 +68,8 @@ class _Couplings:
         grad_table, *grad_layers = _of_block(into, stop)
         grad_value, grad_hidden = torch.empty_like(grad), torch.empty_like(hidden, dtype=GRADIENT)
         gradients = grad, grad_value, grad_hidden, *grad_layers
-        launch(_coupling_backward_kernel, BACKWARD, hidden, *layers, value, *gradients, int(stop.inverse), *self._constants)
+        constants = int(stop.inverse), *self._constants
+        launch(_coupling_backward_kernel, BACKWARD, hidden, *layers, value, *gradients, *constants)
         frames = self._frames[stop.pass_number]
         planes.backward(grad_hidden, table, kept, frames, self._plane_sizes, grad_table, grad_kept)
         return grad_value

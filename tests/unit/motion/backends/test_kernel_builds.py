@@ -3,27 +3,19 @@
 As a program, this file compiles them for a compute capability such as 86, and prints the bytes that each one shares.
 """
 
-import itertools
 import os
 import subprocess
 import sys
 from types import SimpleNamespace
+from unittest import mock
 
 import pytest
 import torch
 
+from everypoint.config.presets import load_preset
 from everypoint.motion.backends.cuda import Cuda
-from everypoint.motion.layers.gabor import Gabor, gabor_filter
-from everypoint.motion.layers.linear import Layer, perceptron
+from everypoint.motion.backends.probe import Probe
 from tests.shared import ROOT
-
-RAYS, SAMPLES = 64, 32
-NETWORKS = [  # the widths, the layer with a bias per ray, and the type of the inputs
-    ((18, 256, 256, 256, 2), 1, torch.float32),  # a coupling of OmniMotion
-    ((9, 256, 5), 0, torch.float32),  # its affine map
-    ((512, 4), None, torch.bfloat16),  # the last layer of its field
-    ((56, 28, 10), None, torch.float32),  # a coupling of CaDeX++
-]
 
 
 @pytest.mark.slow
@@ -51,22 +43,19 @@ def compile_instead_of_launching(capability):
     triton.JITFunction.run = compiled
 
 
-def zeros(*shape, dtype=torch.float32):
-    return torch.zeros(shape, dtype=dtype, requires_grad=True)
-
-
 def results_of_all_kernels():
-    for widths, per_ray, dtype in NETWORKS:
-        sides = enumerate(itertools.pairwise(widths))
-        layers = [Layer(zeros(after, before), None if k == per_ray else zeros(after)) for k, (before, after) in sides]
-        part = None if per_ray is None else zeros(RAYS, widths[per_ray + 1])
-        yield perceptron(zeros(RAYS, SAMPLES, widths[0], dtype=dtype), layers, 0.01, part)
-    points, filters = zeros(RAYS, SAMPLES, 3), Gabor(zeros(512, 3), zeros(512), zeros(512, 3), zeros(512))
-    yield gabor_filter(points, filters, gabor_filter(points, filters))
+    """Of the published models. No kernel runs, so the values mean nothing."""
+    omnimotion, cadex = (load_preset(name).model.build(4, (32, 32), 0) for name in ("omnimotion", "cadex"))
+    rays, frame = torch.zeros(64, 32, 3, requires_grad=True), torch.zeros(64, dtype=torch.int64)
+    of_rays, of_points = omnimotion.frame_parameters(), cadex.frame_parameters()
+    with mock.patch.object(Probe, "agrees"), Cuda("float32", half_precision=True).step():
+        yield omnimotion.bijection.canonical(rays, frame, of_rays)
+        yield omnimotion.field.net(rays)
+        yield cadex.bijection.canonical(rays[:, 0], frame, of_points)
 
 
 if __name__ == "__main__":
     compile_instead_of_launching(int(sys.argv[1]))
-    with Cuda("float32", half_precision=True).step():
-        for result in results_of_all_kernels():
-            result.sum().backward()
+    torch.compiler.set_stance("force_eager")
+    for result in results_of_all_kernels():
+        result.sum().backward()

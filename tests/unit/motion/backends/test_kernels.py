@@ -1,6 +1,7 @@
 """Each Triton kernel against its plain form in float64, in values and gradients."""
 
 import itertools
+from unittest.mock import Mock
 
 import pytest
 import torch
@@ -36,13 +37,17 @@ def errors(function, tensors, normal):
 @pytest.mark.parametrize(
     ("rays", "samples", "widths", "shared", "slope"),
     [
-        (40, 32, (18, 256, 256, 256, 256, 2), 1, 0.01),  # a coupling of OmniMotion
+        (21, 32, (18, 256, 256, 256, 2), 1, 0.01),  # a coupling of OmniMotion, in rows that no resident layer takes
         (131, 5, (9, 200, 5), 0, 0.0),  # its affine map, in sizes that no tile divides
         (1, 300, (9, 40, 5), 1, 0.0),  # one ray, whose own bias comes last
         (777, 1, (56, 28, 10), None, 0.01),  # a coupling of CaDeX++
     ],
 )
 def test_perceptron(rays, samples, widths, shared, slope, normal):
+    assert_perceptron_is_plain(rays, samples, widths, shared, slope, normal)
+
+
+def assert_perceptron_is_plain(rays, samples, widths, shared, slope, normal):
     """The layer number ``shared`` has one bias per ray."""
     weights = [normal(after, before) / before**0.5 for before, after in itertools.pairwise(widths)]
     biases = [normal(rays, width) if number == shared else normal(width) for number, width in enumerate(widths[1:])]
@@ -56,6 +61,21 @@ def test_perceptron(rays, samples, widths, shared, slope, normal):
     value, gradient = errors(network, [by_columns, *weights, *biases], normal)
     assert value < 2**-10  # two roundings to 11 bits
     assert gradient < 0.05  # rounding flips one rectifier in some thousands, and the error is the root of that share
+
+
+def test_resident_layers(device, normal, monkeypatch):
+    """A CPU stands in for an H100 with four processors, so that each program walks through several tiles."""
+    from everypoint.motion.backends.kernels import resident
+
+    if device == "cpu":
+        monkeypatch.setattr(resident, "is_hopper", lambda _: True)
+        monkeypatch.setattr(resident, "_processors", lambda _: 4)
+    elif not resident.is_hopper(torch.device(device)):
+        pytest.skip("needs an H100 or H200")
+    launch = Mock(wraps=resident._launch)
+    monkeypatch.setattr(resident, "_launch", launch)
+    assert_perceptron_is_plain(24 if device == "cpu" else 2048, 32, (18, 256, 256, 256, 2), 1, 0.01, normal)
+    assert launch.call_count == 4  # two layers, both ways
 
 
 def test_tiny_gradients_do_not_underflow(normal):
