@@ -37,7 +37,7 @@ def faithful(function, *arguments, **options):
 def compile_by(monkeypatch):
     """Replaces torch's compiler by a function of an operation and its arguments, and the GPU by an A100."""
     monkeypatch.setattr(torch.cuda, "get_device_capability", lambda _: (8, 0))
-    return lambda runner: monkeypatch.setattr("everypoint.motion.backends.compiling.run_compiled", runner)
+    return lambda runner: monkeypatch.setattr("everypoint.motion.backends.cuda.run_compiled", runner)
 
 
 @pytest.mark.parametrize(
