@@ -8,6 +8,7 @@ import functools
 import gc
 import os
 import posixpath
+import shutil
 import subprocess
 import sys
 import threading
@@ -21,7 +22,7 @@ from everypoint.data.assets.cache import cached_file
 from everypoint.data.assets.registry import asset
 
 os.environ.setdefault("EVERYPOINT_REGISTRY", str(Path(__file__).with_name("registry.yaml")))
-if not os.path.exists("/dev/nvidiactl"):  # Triton reads this on import, which any test may cause
+if not shutil.which("nvidia-smi"):  # Triton reads this on import, which any test may cause
     os.environ.setdefault("TRITON_INTERPRET", "1")
 
 

@@ -234,7 +234,7 @@ class Fitting(Loop):
     def _log_progress(self) -> None:
         """Log the step and the time left, with the latest error and score. ``everypoint status`` parses this line."""
         parts = [self._progress.line()]
-        if row := next((row for row in reversed(self.rows) if "error" in row), None):
+        if row := next((row for row in reversed(self.rows) if held_out_error(row) is not None), None):
             parts.append("median error {error:.2f} px".format(**row))
             if "motion" in row:
                 parts.append("moving points {error_moving:.2f}, still ones {error_still:.2f}".format(**row))

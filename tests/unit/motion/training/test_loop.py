@@ -56,6 +56,15 @@ def undisturbed(tmp_path_factory) -> tuple[dict, list[dict]]:
     return made.state(), jsonl(folder)
 
 
+def test_a_fit_without_held_out_matches_logs_no_error(tmp_path, caplog):
+    made = trainer(tiny_preset())
+    made.sampler.held_out = made.sampler.held_out[:0]
+    with caplog.at_level("INFO"):
+        Fitting(made, Checkpoints(tmp_path / "checkpoints", "f")).train()
+    assert f"{STEPS} of {STEPS} steps" in caplog.text
+    assert "median error" not in caplog.text
+
+
 @pytest.mark.slow
 def test_rows_are_means_over_the_steps_since_the_last_row(tmp_path):
     losses = []

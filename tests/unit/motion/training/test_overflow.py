@@ -7,7 +7,8 @@ import torch
 
 from everypoint.base.artifacts.checkpoint import Checkpoints
 from everypoint.errors import TrainingError
-from everypoint.motion.backends import choice, half
+from everypoint.motion.backends import choice
+from everypoint.motion.layers.linear import perceptron
 from everypoint.motion.training import loop
 from tests.unit.motion.backends.test_choice import faithful
 from tests.unit.motion.training.made import jsonl, tiny_preset, trainer
@@ -16,15 +17,24 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
-def fit(monkeypatch, tmp_path):
+def kernels(monkeypatch):
+    """The operations that stand in for the kernels in 16 bits; none at first."""
+    pytest.importorskip("triton")
+    forms = {}
+    monkeypatch.setattr("everypoint.motion.backends.kernels.forms.CHAINS", {})
+    monkeypatch.setattr("everypoint.motion.backends.kernels.forms.StepKernels.forms", lambda _: forms)
+    return forms
+
+
+@pytest.fixture
+def fit(kernels, monkeypatch, tmp_path):
     """Runs one try with the back end of an A100, whose operations are computed here and are not compiled."""
     choose = choice.choose
     monkeypatch.setattr(
         choice, "choose", lambda options, _, *more, **named: choose(options, torch.device("cuda"), *more, **named)
     )
     monkeypatch.setattr(torch.cuda, "get_device_capability", lambda _: (8, 0))
-    for module in ("compiling", "half"):
-        monkeypatch.setattr(f"everypoint.motion.backends.{module}.run_compiled", faithful)
+    monkeypatch.setattr("everypoint.motion.backends.cuda.run_compiled", faithful)
 
     def run(before):
         made = trainer(tiny_preset(steps=8, log_every=2, compile="always"))
@@ -39,19 +49,20 @@ def fit(monkeypatch, tmp_path):
     return run
 
 
-def test_it_keeps_its_rates_and_stays_in_float32_after_a_stop(fit, monkeypatch, tmp_path):
-    dense, taken = half.linear.dense, []
+def test_it_keeps_its_rates_and_stays_in_float32_after_a_stop(fit, kernels, tmp_path):
+    taken = []
 
     def overflowing(x, *more):
         """From step 3 on, the hidden layers leave the range of float16, but not that of float32."""
-        return dense(x, *more) * 1e30 * 1e-30 if taken and taken[-1][0] >= 3 else dense(x, *more)
+        factor = 1e30 if taken and taken[-1][0] >= 3 else 1
+        return perceptron((x * factor).half().float() / factor, *more)
 
     def before(made, step):
         taken.append((step, made.backend.arithmetic))
         if step == 5:
             signal.raise_signal(signal.SIGTERM)
 
-    monkeypatch.setattr(half.linear, "dense", overflowing)
+    kernels[perceptron] = overflowing
     with pytest.raises(SystemExit):
         fit(before)
     first, taken[:] = list(taken), []
