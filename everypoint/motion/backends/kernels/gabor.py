@@ -23,8 +23,8 @@ class Tiles(NamedTuple):
     stages: int
 
 
-FORWARD = Tiles(128, 2, 128, 1, 1)
-BACKWARD = Tiles(128, 2, 128, 1, 1)
+FORWARD = Tiles(64, 2, 256, 1, 3)
+BACKWARD = Tiles(128, 2, 128, 1, 3)
 
 
 def gabor_filter(x: Tensor, gabor: Gabor, gain: Tensor | None, dtype: torch.dtype) -> Tensor:

@@ -32,9 +32,9 @@ PI, SLOPE, LOG_SCALE_LIMIT = tl.constexpr(math.pi), tl.constexpr(networks.SLOPE)
 ENCODING_COLUMNS = tl.constexpr(32)  # of a tile; the published encoding has 18
 OUTPUT_COLUMNS = tl.constexpr(LEAST_TILE)  # of a tile, of which two are used
 WIDTHS = (32, 64, 128, 256)  # of the hidden layers that fill a tile
-FIRST = Tiles(64, 2, 4, 2)
-LAST = Tiles(64, 2, 4, 2)
-LAST_BACKWARD = Tiles(16, 8, 8, 3)
+FIRST = Tiles(32, 4, 4, 1)
+LAST = Tiles(32, 4, 2, 3)
+LAST_BACKWARD = Tiles(8, 32, 4, 5)
 FIRST_BACKWARD = Tiles(64, 4, 4, 2)
 
 

@@ -36,8 +36,8 @@ class Tiles(NamedTuple):
     stages: int
 
 
-FORWARD = Tiles(128, 128, 64, 8, 3)
-BACKWARD = Tiles(128, 128, 64, 8, 3)
+FORWARD = Tiles(128, 128, 64, 4, 3)
+BACKWARD = Tiles(128, 128, 32, 4, 4)
 # A weight's gradient is the product [inputs, points] x [points, outputs].
 WEIGHTS = Tiles(128, 128, 64, 8, 3)
 

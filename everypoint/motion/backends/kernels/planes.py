@@ -15,7 +15,7 @@ from everypoint.motion.backends.kernels.functions import tanh
 from everypoint.motion.backends.kernels.perceptron import tile_side
 
 MOST_COARSE_NODES = 256  # of a first plane whose gradient a program can sum in its registers
-BACKWARD = Tiles(16, 4, 4, 1)
+BACKWARD = Tiles(8, 1, 4, 1)
 COARSE = Tiles(64, 12, 8, 2)
 
 
