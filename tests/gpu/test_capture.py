@@ -162,3 +162,4 @@ def test_what_waits_cannot_be_recorded_and_is_left_to_the_caller(caplog):
     assert "runs without one" in caplog.text
     assert torch.cuda.current_stream() == stream
     assert float(torch.ones(3, device="cuda").sum()) == 3  # the device still works
+    assert torch.rand(3, device="cuda").unique().numel() == 3  # and so does its generator

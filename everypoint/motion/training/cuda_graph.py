@@ -51,8 +51,13 @@ class CudaGraph:
             if gc.isenabled():  # collecting another graph would invalidate this recording
                 gc.disable()
                 restoring.callback(gc.enable)
-            with torch.cuda.graph(self._graph, stream=self._stream):
-                return work()
+            try:
+                with torch.cuda.graph(self._graph, stream=self._stream):
+                    return work()
+            except RuntimeError:  # torch's generator would go on as if it were recorded, and refuse every draw
+                generator = torch.cuda.default_generators[torch.cuda.current_device()]
+                generator.graphsafe_set_state(generator.clone_state())
+                raise
 
     def replay(self) -> None:
         """Run the recorded operations; the host does not wait."""
