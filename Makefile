@@ -92,7 +92,7 @@ results: $(STAMP) ## Measure what is outdated, and fill the manual's tables; SUI
 outdated: $(STAMP) ## List the rows of the tables whose tracker gives other tracks now.
 	@$(BIN)/python -m benchmarks.workflow.plan
 
-ci-all: ## Run .ci/run with every suite, whatever has changed (an hour and more on two cores).
+ci-all: ## Run .ci/run with every suite, whatever has changed (about an hour on two cores).
 	@.ci/run all
 
 docs: $(STAMP) ## Build the manual as a site in build/site; fails on a broken link.

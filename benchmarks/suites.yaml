@@ -93,6 +93,7 @@ scripts:
     revision: 3
   gpu: {command: speed/gpu.py, timing: true, by_name: true}
   gpu-chain: {command: speed/gpu.py --parts whole-chain --minutes 600, timing: true, by_name: true}
+  gpu-cadex: {command: speed/gpu.py --parts whole-cadex --minutes 600, timing: true, by_name: true}
   cores: {command: speed/cores.py, trackers: [quick], timing: true, by_name: true}
   first-run: {command: speed/first_run.py demo, timing: true, trackers: [quick, cadex-fast, omnimotion-fast]}
   noise: {command: accuracy/gate.py --noise, by_name: true}

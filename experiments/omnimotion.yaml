@@ -1,4 +1,4 @@
-# OmniMotion's table on TAP-Vid-DAVIS at 256x256. Each fit takes hours on a GPU. See docs/experiments.md.
+# OmniMotion's table on TAP-Vid-DAVIS at 256x256. It needs a GPU. See docs/experiments.md.
 # docs/methods.md lists how our code differs from the authors'.
 #   everypoint init --experiment omnimotion
 #   everypoint init --experiment omnimotion --dataset tapvid-rgb-stacking
