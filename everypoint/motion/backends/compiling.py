@@ -5,6 +5,7 @@ in torch's cache on disk.
 """
 
 import functools
+import warnings
 from collections.abc import Callable
 from typing import Any
 
@@ -34,4 +35,5 @@ def run_compiled(operation: Callable[..., Any], *arguments: Any, **options: Any)
 
 @functools.cache
 def _compiled(operation: Callable[..., Any]) -> Callable[..., Any]:
+    warnings.filterwarnings("ignore", "TensorFloat32 tensor cores")  # torch's advice; `optimize.matmul` decides that
     return torch.compile(plain(operation), dynamic=False)  # only the marked dimension varies

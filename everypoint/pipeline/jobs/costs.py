@@ -49,8 +49,8 @@ LEAST_MINUTES, LEAST_MB = 10, 500
 # Cores that one GPU replaces, such that the published schedules take their authors' times: 8.5 hours for OmniMotion on
 # an A100, and under one hour for CaDeX++ on an RTX 2080 Ti. The slack covers OmniMotion's 13 hours on an RTX 4090.
 PUBLISHED_SPEED, PUBLISHED_SLACK = {"field": 117.0, "cadex": 7.0}, 1.55
-# Seconds of a compiled step with the published batch on an H200, and of compiling it (benchmarks/speed/gpu.py).
-COMPILED_STEP, COMPILING = {"field": 0.024, "cadex": 0.019}, 60.0
+# Seconds per compiled step of a whole fit on an H200, and of compiling it (benchmarks/speed/gpu.py).
+COMPILED_STEP, COMPILING = {"field": 0.009, "cadex": 0.004}, 60.0
 GPU_PAYS = 600.0  # core seconds from which a job of a fast preset waits for a GPU
 MOST_SHARDS = 1024
 SWEEPS = 6  # of a walk and its refinement over all flows; flows that were dropped are computed again

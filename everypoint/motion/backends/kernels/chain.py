@@ -62,7 +62,8 @@ def launch(kernel: Any, tiles: Tiles, hidden: Tensor, *others: Any) -> None:
     """Run a kernel over the rows of a ``hidden`` layer [N, width]. Its last five arguments are set here."""
     points, width = hidden.shape
     grid = (triton.cdiv(points, tiles.rows * tiles.turns),)
-    kernel[grid](hidden, *others, points, width, tiles.rows, tiles.turns, tiles.stages, num_warps=tiles.warps)
+    sizes = points, width, tiles.rows, tiles.turns, tiles.stages
+    kernel[grid](hidden, *others, *sizes, num_warps=tiles.warps, enable_fp_fusion=True)
 
 
 @triton.jit

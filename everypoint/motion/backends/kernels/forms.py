@@ -1,5 +1,6 @@
 """Assigns the kernels to the operations that they replace."""
 
+import functools
 from collections.abc import Callable, Sequence
 from types import ModuleType
 from typing import Any
@@ -8,6 +9,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
+from everypoint.motion.backends import probe
 from everypoint.motion.backends.compiling import run_compiled
 from everypoint.motion.backends.kernels import cadex, gabor, omnimotion, perceptron
 from everypoint.motion.cadex.method import CadexBijection
@@ -62,6 +64,19 @@ def _hidden_layer(x: Tensor, weight: Tensor, bias: Tensor) -> Tensor:
 
 
 def _gabor_filter(x: Tensor, filters: Gabor, gain: Tensor | None = None) -> Tensor:
-    if x.shape[-1] != 3:  # encoded points
-        return run_compiled(gabor_filter, x, filters, gain)
-    return gabor.gabor_filter(x, filters, gain, FIELD_TYPE)
+    if x.shape[-1] == 3 and _filter_is_unedited(x.device):  # times and encoded points have other widths
+        return gabor.gabor_filter(x, filters, gain, FIELD_TYPE)
+    return run_compiled(gabor_filter, x, filters, gain)
+
+
+@functools.cache
+def _filter_is_unedited(device: torch.device) -> bool:
+    """Whether the plain filter still computes what its kernel does. The kernel would ignore an edit of it."""
+    draw = functools.partial(torch.rand, generator=torch.Generator().manual_seed(0))
+    count = probe.POINTS
+    x, gain = draw(count, 3), draw(count, count)
+    filters = Gabor(draw(count, 3), draw(count), draw(count, 3), draw(count))
+    on_device = Gabor(*(values.to(device) for values in filters))
+    found = gabor.gabor_filter(x.to(device), on_device, gain.to(device), FIELD_TYPE).cpu().float()
+    true = gabor_filter(x, filters, gain).to(FIELD_TYPE).float()
+    return bool((found - true).norm() <= probe.TOLERANCE * true.norm())

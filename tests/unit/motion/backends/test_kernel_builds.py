@@ -19,19 +19,23 @@ from tests.shared import ROOT
 
 
 @pytest.mark.slow
-def test_the_published_models_fit_the_shared_memory_of_an_rtx_3060():
+@pytest.mark.parametrize(("capability", "least", "most"), [(86, 16, 99), (90, 99, 227)], ids=["RTX 3060", "H100"])
+def test_the_published_models_fit_the_shared_memory(capability, least, most):
+    """The limits are in KiB. Only the H100 gets the resident layers, which need more than other cards have."""
     pytest.importorskip("triton")
     environment = os.environ | {"TRITON_INTERPRET": "0"}
-    command = [sys.executable, "-m", __name__, "86"]
+    command = [sys.executable, "-m", __name__, str(capability)]
     done = subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     shared = [int(line) for line in done.stdout.split()]
-    assert 16 * 1024 < max(shared) <= 99 * 1024
+    assert least * 1024 < max(shared) <= most * 1024
 
 
 def compile_instead_of_launching(capability):
     import triton
     from triton.backends.compiler import GPUTarget
+
+    from everypoint.motion.backends.kernels import forms, resident
 
     target, run = GPUTarget("cuda", capability, 32), triton.JITFunction.run
     driver = {"get_current_target": lambda: target, "get_current_device": lambda: 0, "get_current_stream": lambda _: 0}
@@ -41,6 +45,8 @@ def compile_instead_of_launching(capability):
         print(run(self, *arguments, **options | {"warmup": True}).metadata.shared)  # noqa: T201
 
     triton.JITFunction.run = compiled
+    forms._filter_is_unedited = lambda _: True
+    resident.is_hopper, resident._processors = lambda _: capability == 90, lambda _: 132
 
 
 def results_of_all_kernels():

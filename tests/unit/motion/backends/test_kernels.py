@@ -9,7 +9,7 @@ import torch
 from everypoint.motion.backends.cuda import Cuda
 from everypoint.motion.layers.gabor import Gabor, gabor_filter
 from everypoint.motion.layers.grids import rectified_sum
-from everypoint.motion.layers.linear import Layer, perceptron
+from everypoint.motion.layers.linear import Layer, dense, perceptron
 
 
 @pytest.fixture
@@ -106,6 +106,18 @@ def test_gabor_filter(rows, filters, has_gain, normal):
     gain = [normal(rows, 1, filters)] if has_gain else []
     value, gradient = errors(filtered, [normal(rows, 1, 3) / 2, *parameters, *gain], normal)
     assert max(value, gradient) < 2**-8  # the result and its gradient are rounded to 8 bits, and nothing else is
+    assert value > 2**-12  # so the kernel has run
+
+
+def test_an_edited_filter_is_not_ignored(normal, monkeypatch):
+    from everypoint.motion.backends.kernels import forms
+
+    monkeypatch.setattr(forms, "_filter_is_unedited", forms._filter_is_unedited.__wrapped__)
+    monkeypatch.setattr("everypoint.motion.layers.gabor.dense", lambda *given: 1.01 * dense(*given))
+    x, filters = normal(50, 3), Gabor(normal(8, 3), normal(8), normal(8, 3), normal(8).abs())
+    with torch.no_grad(), Cuda("float32", half_precision=True).step():
+        found = gabor_filter(x, filters)
+    assert torch.equal(found, gabor_filter(x, filters))
 
 
 @pytest.mark.parametrize(("points", "width"), [(1000, 56), (37, 5)])

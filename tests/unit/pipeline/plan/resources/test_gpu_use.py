@@ -60,9 +60,10 @@ def test_the_lines_name_only_idle_time_that_matters():
     assert "idle in a (90% of the time). " in warning
 
 
-@pytest.mark.parametrize(("preset", "warns"), [("motion-model", True), ("omnimotion", False)])
-def test_a_dry_run_warns_of_an_idle_gpu_with_and_without_shards(lengths, preset, warns):
-    lengths |= {"a": 100, "b": 100}
+@pytest.mark.parametrize(("preset", "frames", "warns"), [("motion-model", 100, True), ("omnimotion", 34, False)])
+def test_a_dry_run_warns_of_an_idle_gpu_with_and_without_shards(lengths, preset, frames, warns):
+    """In a longer video, the filter of all pairs would take a notable share of OmniMotion's time too."""
+    lengths |= {"a": frames, "b": frames}
     plan = make_plan({"methods": [preset], "device": "cuda"}, "c.yaml")
     for lines in (estimate(plan, cluster=True).lines, estimator_of(preset, device="cuda").lines()):
         assert "hours on the host" in "".join(lines)

@@ -8,7 +8,7 @@ from snakemake.iocontainers import Wildcards
 
 from everypoint.base.artifacts import atomic
 from everypoint.config.trained.packages import COTRACKER, TINY_CUDA_NN
-from everypoint.pipeline.jobs.costs import COMPILED_STEP
+from everypoint.pipeline.jobs.costs import COMPILED_STEP, COMPILING
 from everypoint.pipeline.plan.files import workflow_folder
 from everypoint.pipeline.plan.make import make_plan
 from everypoint.pipeline.plan.resources.needs import Needs
@@ -85,9 +85,9 @@ def test_omnimotion_requests_the_time_that_its_authors_report():
 @pytest.mark.parametrize(
     ("changes", "hours"),
     [
-        ({}, 100_000 * COMPILED_STEP["field"] / 3600),
-        ({"model": {"sampler": {"pairs": 16}}}, 200_000 * COMPILED_STEP["field"] / 3600),
-        ({"model": {"sampler": {"pairs": 4}}}, 100_000 * COMPILED_STEP["field"] / 3600),
+        ({}, (COMPILING + 100_000 * COMPILED_STEP["field"]) / 3600),
+        ({"model": {"sampler": {"pairs": 16}}}, (COMPILING + 200_000 * COMPILED_STEP["field"]) / 3600),
+        ({"model": {"sampler": {"pairs": 4}}}, (COMPILING + 100_000 * COMPILED_STEP["field"]) / 3600),
         ({"optimize": {"compile": "never"}}, 8.5),
         ({"optimize": {"precision": "float32"}}, 8.5),
     ],
