@@ -59,17 +59,17 @@ def deviations(backend: Backend, trial: Trial) -> Deviations:
     """
     gradient_errors = [Deviation("nothing", 0.0)]
 
-    def comparing(operation: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
+    def runner(operation: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
         if backend.is_compound(operation, arguments):
             return plain(operation)(*arguments, **options)
         if operation is not Chain.through:
-            return compared(operation, *arguments, **options)
+            return compare_call(operation, *arguments, **options)
         chain, points, passes, parts = arguments
         for one in passes:  # the gradients of two would nearly cancel
-            points = compared(operation, chain, points, [one], parts)
+            points = compare_call(operation, chain, points, [one], parts)
         return points
 
-    def compared(operation: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
+    def compare_call(operation: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
         given, parameters = (arguments, options), trial.parameters
         with backend.step():
             result, found = _with_gradients(operation, tree_map_only(Tensor, _leaf, given), parameters)
@@ -80,7 +80,7 @@ def deviations(backend: Backend, trial: Trial) -> Deviations:
             gradient_errors.append(Deviation(operation.__qualname__, max(_errors(found, expected))))
         return tree_map_only(Tensor, _leaf, result)
 
-    with backend.running(), run_by(comparing):  # under other settings, the first step would compile again
+    with backend.running(), run_by(runner):  # under other settings, the first step would compile again
         terms = {name: term.detach() for name, term in trial.losses().items()}
     with torch.no_grad(), run_by(None):
         true = trial.losses()

@@ -47,7 +47,7 @@ class Cuda(Backend):
         return super().is_compound(operation, arguments)
 
     def _has_kernels(self, chain: Chain, points: Tensor, passes: Sequence[Pass], parts: Any) -> bool:
-        """Whether kernels carry points through this whole chain, as its plain form would."""
+        """Whether kernels carry points through this whole chain, as its plain form would. The first call tries it."""
         from everypoint.motion.backends.kernels.forms import StepKernels, kernels_of
 
         if kernels_of(chain) is None or not len(points):
@@ -58,7 +58,7 @@ class Cuda(Backend):
     def _run(
         self, forms: Mapping[Any, Callable[..., Tensor]], operation: Callable[..., Any], *arguments: Any, **options: Any
     ) -> Any:
-        """Call an operation's own form for CUDA, or else its compiled one."""
+        """Call a compound operation as it is written, and any other in its form for CUDA or else compiled."""
         if self.is_compound(operation, arguments):
             return plain(operation)(*arguments, **options)
         with run_by(None):  # the operations within this one stay plain

@@ -47,7 +47,7 @@ class CudaGraph:
     def record(self, work: Callable[[], dict[str, Tensor]]) -> dict[str, Tensor]:
         """Record ``work`` without running it; returns the tensors that each replay fills."""
         with torch.cuda.device(self._device), contextlib.ExitStack() as restoring:
-            restoring.callback(torch.cuda.set_stream, torch.cuda.current_stream())  # a failure leaves ours current
+            restoring.callback(torch.cuda.set_stream, torch.cuda.current_stream())  # torch forgets it on a failure
             if gc.isenabled():  # collecting another graph would invalidate this recording
                 gc.disable()
                 restoring.callback(gc.enable)

@@ -59,7 +59,7 @@ def carry(couplings: Couplings, chain: Chain, points: Tensor, passes: Sequence[P
 
 
 def launch(kernel: Any, tiles: Tiles, hidden: Tensor, *others: Any) -> None:
-    """Run a kernel over the rows of a ``hidden`` layer [N, width]. Its last five arguments are set here."""
+    """Run a kernel over the rows of a ``hidden`` layer [N, width] or its gradient, and set its last five arguments."""
     points, width = hidden.shape
     grid = (triton.cdiv(points, tiles.rows * tiles.turns),)
     sizes = points, width, tiles.rows, tiles.turns, tiles.stages
@@ -85,7 +85,7 @@ def zeros_like_each(tensors: Sequence[Tensor]) -> list[Tensor]:
 
 
 class _Carry(torch.autograd.Function):
-    """Points [..., 3] after all stops. Their gradients need no more than float32."""
+    """Points [..., 3] after all stops. Only a round trip needs float64, so their gradients are float32."""
 
     @staticmethod
     @override

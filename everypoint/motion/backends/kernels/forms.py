@@ -52,7 +52,8 @@ class StepKernels:
         return perceptron.perceptron(x, self._pack(layers), slope, part)
 
     def _pack(self, layers: Sequence[Layer]) -> perceptron.PackedLayers:
-        # The last weight identifies a network. Layers that were packed without gradients would not pass any on.
+        # The last weight and the length identify the layers, since a chain ends as its last network does.
+        # Layers that were packed without gradients would not pass any on.
         key = layers[-1].weight, len(layers), torch.is_grad_enabled()
         if key not in self._packed:
             self._packed[key] = perceptron.PackedLayers(layers)
@@ -71,7 +72,10 @@ def _gabor_filter(x: Tensor, filters: Gabor, gain: Tensor | None = None) -> Tens
 
 @functools.cache
 def _filter_is_unedited(device: torch.device) -> bool:
-    """Whether the plain filter still computes what its kernel does. The kernel would ignore an edit of it."""
+    """Whether the plain filter still computes what its kernel does. The kernel would ignore an edit of it.
+
+    Both results are rounded alike, so nearly all their values are equal.
+    """
     draw = functools.partial(torch.rand, generator=torch.Generator().manual_seed(0))
     count = probe.POINTS
     x, gain = draw(count, 3), draw(count, count)

@@ -39,7 +39,10 @@ FIRST_BACKWARD = Tiles(64, 4, 4, 2)
 
 
 def suits(chain: NvpBijection) -> bool:
-    """Whether the couplings have widths that fit the tiles, and no network or encoding of a plug-in."""
+    """Whether the couplings have widths that fit the tiles, and no network or encoding of a plug-in.
+
+    They also need a middle layer, since the last kernel sums the gradient of a bias and not of a frame's part.
+    """
     block = chain.conditioners[0]
     if type(block) is not networks.Conditioner or type(block.encode) is not networks.Periodic:
         return False

@@ -132,8 +132,8 @@ def backward_layer(
 ) -> Tensor:
     """The gradient of the hidden layer ``x`` [M, I] before its rectifier, from ``grad`` [M, O] of the next layer.
 
-    It adds the gradient of the next layer's ``weight`` [O, I] to ``grad_weight``, and that of its own addend to
-    ``grad_addend``.
+    It adds the gradient of the next layer's ``weight`` [O, I] to ``grad_weight``. That of the addend in ``x`` goes
+    into ``grad_addend``. A bias may get several such sums, but a row per ray only one, which replaces its zeros.
     """
     grad_x = torch.empty_like(x, dtype=GRADIENT)
     if resident.suits(x, weight, grad_addend):

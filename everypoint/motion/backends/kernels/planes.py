@@ -35,7 +35,8 @@ def backward(
     is_coarse, width = sizes[0] ** 2 <= MOST_COARSE_NODES, table.shape[1]
     if is_coarse:
         launch(_coarse_kernel, COARSE, grad, *kept, grad_table, sizes[0], tile_side(sizes[0] ** 2), width)
-    launch(_table_kernel, BACKWARD, grad, table, *kept, frames, grad_table, *grad_kept, sizes, int(is_coarse), width)
+    first_plane = 1 if is_coarse else 0  # of those whose gradient is still to add
+    launch(_table_kernel, BACKWARD, grad, table, *kept, frames, grad_table, *grad_kept, sizes, first_plane, width)
 
 
 @triton.jit
