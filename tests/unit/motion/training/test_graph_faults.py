@@ -46,6 +46,8 @@ def current():
             raise torch.AcceleratorError("CUDA error: operation failed due to a previous error during capture")  # noqa: B904
 
     parts = {"Stream": stream_of, "current_stream": stream_of, "device": on, "graph": graph, "CUDAGraph": mock.Mock()}
+    generators = [mock.create_autospec(torch.Generator, instance=True) for _ in range(2)]
+    parts |= {"current_device": lambda: now.device, "default_generators": generators}
     with mock.patch.multiple(torch.cuda, set_stream=lambda stream: setattr(now, "device", stream.index), **parts):
         yield now
 
@@ -54,6 +56,14 @@ def test_recording_keeps_the_current_device_and_suspends_the_collector(current):
     within = CudaGraph(torch.device("cuda:1")).record(lambda: (current.device, gc.isenabled()))
     assert within == (1, False)
     assert (current.device, gc.isenabled()) == (0, True)
+
+
+def test_a_failed_recording_renews_the_generator_of_its_device(current):
+    with pytest.raises(RuntimeError):
+        CudaGraph(torch.device("cuda:1")).record(mock.Mock(side_effect=RuntimeError))
+    other, own = torch.cuda.default_generators
+    own.graphsafe_set_state.assert_called_once_with(own.clone_state.return_value)
+    assert not other.mock_calls
 
 
 def test_the_warning_quotes_the_error_within_the_recording(current, caplog):
