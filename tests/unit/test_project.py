@@ -118,9 +118,7 @@ def test_every_import_is_a_declared_dependency():
             package = normal(MODULES.get(module, module))
             hosted = {Requirement(line).name for line in EXTRAS["napari"] if "napari_plugin" in path.parts}
             hosted |= {Requirement(line).name for line in EXTRAS["slurm"] if path.name == "partition_file.py"}
-            hosted |= (
-                {"triton"} if "kernels" in path.parts else set()
-            )  # torch for CUDA brings the version that it needs
+            hosted |= {"triton"} if "kernels" in path.parts else set()  # torch for CUDA brings its own version
             assert package in declared | hosted, f"{path.relative_to(ROOT)} imports {module}"
     assert required == extra
 

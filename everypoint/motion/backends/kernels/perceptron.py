@@ -166,7 +166,7 @@ def _layer(
     """
     rows, (inner, columns) = len(x), matrix.shape
     tile_columns = tile_side(columns, tiles.columns)
-    rays = next((len(of) for of in (addend, grad_addend) if of is not None), 1)
+    by_ray = grad_addend if addend is None else addend
     _layer_kernel[(triton.cdiv(rows, tiles.rows) * triton.cdiv(columns, tile_columns),)](
         x,
         matrix,
@@ -178,7 +178,7 @@ def _layer(
         *x.stride(),
         *matrix.stride(),
         *out.stride(),
-        PER_RAY=0 if rays == 1 else rows // rays,
+        PER_RAY=0 if by_ray is None else resident.rows_per_ray(x, by_ray),
         SLOPE=slope,
         INNER=inner,
         COLUMNS=columns,
