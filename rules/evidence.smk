@@ -114,6 +114,7 @@ rule matches:
         features=result("features"),
         depth=result("depth"),
         sparse=result("sparse"),
+        objects=result("objects"),
         own=own_files,
     output:
         matches="<results>/{video}/matches/{method}-{key}/matches.npz",
@@ -128,7 +129,7 @@ rule matches:
     shell:
         "{params.everypoint:q} stage matches --frames {input.frames:q} --flow {input.flow:q} "
         "--features {input.features:q} --depth {input.depth:q} --sparse {input.sparse:q} "
-        "--output {output.matches:q} --log {log:q} {params.arguments:q}"
+        "--objects {input.objects:q} --output {output.matches:q} --log {log:q} {params.arguments:q}"
 
 
 rule source_tracks:

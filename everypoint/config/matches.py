@@ -10,7 +10,7 @@ from pydantic import Field, PositiveFloat, PositiveInt
 
 from everypoint.config.base import Options, Weights
 from everypoint.config.cost import Cost, Size
-from everypoint.config.features import Features, Vit
+from everypoint.config.features import Features, ResNet, Vit
 from everypoint.config.trained.alltracker import AllTrackerOptions
 from everypoint.config.trained.plugin import PluginOptions
 
@@ -172,6 +172,26 @@ class PluginMatches(PluginOptions, MatchSource):
         return grid._replace(seconds=math.ceil(size.frames / self.query_stride) * grid.seconds)
 
 
+class QuickMatches(MatchSource):
+    """Tracks of `quick`, which start where the frames have few visible ones."""
+
+    implementation: ClassVar[str] = "everypoint.supervision.sources.quick"
+    whole_tracks: ClassVar[bool] = True
+
+    points: PositiveInt = Field(
+        4000, description="Tracks of a video, or of every 96 frames of a longer one; at most one per 16 pixels."
+    )
+    features: ResNet | None = Field(ResNet(scale=0.75), description="The features of `quick`. Null: none.")
+
+    @property
+    def needs_device(self) -> bool:
+        return False
+
+    def tracks_in(self, size: tuple[int, int]) -> int:
+        """The tracks of one temporal window, whose frames have the ``size`` (H, W)."""
+        return min(self.points, math.ceil(size[0] * size[1] / 16))
+
+
 class TrackFiles(MatchSource):
     """Tracks that you have in a file, made by another tracker or by everypoint."""
 
@@ -206,6 +226,7 @@ class SparseOptions(Options):
 
     mutual: Mutual | None = Field(None, description=Mutual.__doc__)
     xfeat: XFeat | None = Field(None, description=XFeat.__doc__)
+    quick: QuickMatches | None = Field(None, description=QuickMatches.__doc__)
     cotracker: CotrackerMatches | None = Field(None, description=CotrackerMatches.__doc__)
     alltracker: AllTrackerMatches | None = Field(None, description=AllTrackerMatches.__doc__)
     plugin: PluginMatches | None = Field(None, description=PluginMatches.__doc__)

@@ -41,6 +41,11 @@ class OptimizeOptions(Options):
     extra_losses: dict[str, Annotated[float, Field(ge=0, allow_inf_nan=False)]] = Field(
         {}, description="Plug-ins that add a loss, with their weights: {rigid: 0.5}. 0 disables one."
     )
+    subject_share: Annotated[float, Field(ge=0, lt=1)] = Field(
+        0.0,
+        description="Least share of each batch, and of a thinned table of matches, that lies on the subject: the mask "
+        "or the objects beside the video, or else what moves against the camera. 0 (published): no preference.",
+    )
     match_weights: str | None = Field(
         None, description="A plug-in in proportion to whose weights matches are drawn. Null: the model's own sampler."
     )

@@ -83,11 +83,14 @@ def _taught_by(tracker: str, source: str) -> dict[str, Any]:
     changes: dict[str, Any] = {"flow": None}
     if tracker == "cotracker":
         changes["features"] = Vit(model="dinov2-vits14")
-        changes["sparse"] = {"cotracker": {"grid": 48}, "plugin": None, "appearance_threshold": 0.5}
+        changes["sparse"] = {"quick": None, "cotracker": {"grid": 48}, "plugin": None, "appearance_threshold": 0.5}
+    elif tracker == "quick":
+        changes = {"sparse": {"quick": {}, "cotracker": None, "plugin": None, "appearance_threshold": None}}
     elif tracker in plugin_names():
-        changes["sparse"] = {"cotracker": None, "plugin": {"name": tracker}}
+        changes["sparse"] = {"quick": None, "cotracker": None, "plugin": {"name": tracker}}
     else:
-        raise ConfigError(f"{source}: unknown source {tracker!r}, {nearest(tracker, ['cotracker', *plugin_names()])}")
+        known = ["quick", "cotracker", *plugin_names()]
+        raise ConfigError(f"{source}: unknown source {tracker!r}, {nearest(tracker, known)}")
     return changes
 
 

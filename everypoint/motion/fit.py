@@ -31,11 +31,13 @@ from everypoint.motion.training.loop import Fitting
 from everypoint.motion.training.pictures import Pictures
 from everypoint.motion.training.setup import Prior, Setup
 from everypoint.motion.training.snapshots import Annotations, Snapshots
+from everypoint.motion.training.subject_log import SubjectLog
 from everypoint.motion.training.trainer import Trainer
 from everypoint.motion.training.video import ARRAY, COLOURS, DEPTH, FEATURES, RELIABLE, TrainingVideo, read_array
 from everypoint.motion.windows import WindowedModel
 from everypoint.supervision.depth.prior import load_depth
 from everypoint.supervision.long_tracks.layers import with_objects
+from everypoint.supervision.subject import Subject
 
 CADEX_MAX_DEPTH = 10.0  # OmniTrackFast loads ZoeDepth K with this default range, in place of its 80 m
 LEAST_MATCHES = 64
@@ -73,7 +75,7 @@ def optimize(inputs: FitInputs, setup: Setup, folder: Path, *, name: str = "", k
     checkpoints = Checkpoints(folder / CHECKPOINTS, key)
     # torch adds up gradients in an order that depends on its threads; the compiled loops use the shared pool instead
     with products_in(preset.optimize.matmul, device), torch_on_one_thread():
-        trainer = prepare(data, preset, device, setup.seed, images, prior)
+        trainer = prepare(data, preset, device, setup.seed, images, prior, setup.subject)
         if preset.optimize.losses_and_rule:
             maps = _maps(inputs, meta, frames, prior)
             trainer.plugins.video = TrainingVideo(inputs.video or meta.name, meta, maps, device)
@@ -87,7 +89,8 @@ def optimize(inputs: FitInputs, setup: Setup, folder: Path, *, name: str = "", k
         every = preset.optimize.score_every
         snapshots = Snapshots(folder, every, inputs.annotations) if every else None
         pictures = Pictures(images, preset.optimize.pictures)
-        fitting = Fitting(trainer, checkpoints, pictures, snapshots, checkpoint_entries)
+        subject_log = SubjectLog(setup.subject, data) if setup.subject else None
+        fitting = Fitting(trainer, checkpoints, pictures, snapshots, checkpoint_entries, subject_log)
         try:
             fitting.train()
         finally:
@@ -170,7 +173,8 @@ def prepare(
     seed: int,
     images: np.ndarray | None = None,
     depth: Prior | None = None,
+    subject: Subject | None = None,
 ) -> Trainer:
     """Model, sampler and optimiser of one video, ready for step 0; the arguments are those of :class:`Setup`."""
     module = preset.model.trainer_module(on_tracks=isinstance(data, LongTracks))
-    return importlib.import_module(module).trainer_for(data, Setup(preset, device, seed, images, depth))
+    return importlib.import_module(module).trainer_for(data, Setup(preset, device, seed, images, depth, subject))

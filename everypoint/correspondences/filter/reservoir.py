@@ -23,6 +23,7 @@ from everypoint.base.numerics.transfers import upload
 from everypoint.config.matches import MatchOptions
 
 WEIGHT_STEPS = 2**20  # per unit of weight
+MAX_SUBJECT_FACTOR = 32.0  # so that a few matches, which may be wrong, cannot fill half of a batch
 ROW_BYTES = 11  # two points of 2 x uint16, flags uint8, score float16
 
 
@@ -51,6 +52,24 @@ def table_weights(counts: np.ndarray, options: MatchOptions) -> np.ndarray:
 def integer_weights(weights: np.ndarray, device: torch.device | str = "cpu") -> Tensor:
     """Weights [n] as the integers that :func:`draw` takes, because their sums are equal on all devices."""
     return upload((weights * WEIGHT_STEPS).astype(np.int64), device)
+
+
+def subject_factor(own: Tensor, total: Tensor, share: Tensor | float) -> Tensor:
+    """The factor on the subject's weights that raises their sum ``own`` to a ``share`` of all weights.
+
+    ``total`` includes ``own``. The factor is float64, at least 1 and at most ``MAX_SUBJECT_FACTOR``.
+    """
+    return (share * (total - own).double() / ((1 - share) * own.double()).clamp(min=1e-9)).clamp(1, MAX_SUBJECT_FACTOR)
+
+
+def favouring(weights: Tensor, on_subject: Tensor, share: float, limit: int) -> Tensor:
+    """The integer weights [n] of a pair's pixels, raised so that the subject gets a ``share`` of ``limit`` rows.
+
+    A subject with fewer valid pixels gets as many rows as it has pixels, since repeating them would add nothing.
+    """
+    own = weights * on_subject
+    factor = subject_factor(own.sum(), weights.sum(), (own.count_nonzero() / limit).clamp(max=share))
+    return torch.where(on_subject, (weights * factor).long(), weights)
 
 
 def total_and_least(weights: Tensor) -> Tensor:

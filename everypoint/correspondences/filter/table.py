@@ -19,6 +19,7 @@ from everypoint.correspondences.filter.chain import chained_pairs
 from everypoint.correspondences.filter.filter import score
 from everypoint.correspondences.filter.reservoir import (
     draw,
+    favouring,
     integer_weights,
     rows_per_pair,
     shuffled,
@@ -51,8 +52,15 @@ class _PairCounts(NamedTuple):
     chained: int  # how many of those in ``cycle`` come from the chain
 
 
+class SubjectShare(NamedTuple):
+    """The least share of a pair's rows that the subject gets where not all valid pixels fit into the table."""
+
+    masks: np.ndarray  # bool [T, h, w], whose cells tile the frame
+    share: float
+
+
 def build_matches(
-    video: MatchVideo, seed: int, *, frames: int | None = None, taken: int = 0
+    video: MatchVideo, seed: int, *, frames: int | None = None, taken: int = 0, subject: SubjectShare | None = None
 ) -> tuple[Matches, dict[str, Any]]:
     """Filter the flows of all pairs of a video and choose matches from each.
 
@@ -67,6 +75,7 @@ def build_matches(
         seed: seed of the random choice. The rows of a pair depend only on (seed, i, j) and its valid pixels.
         frames: number of frames T; None for one more than the largest frame with a flow.
         taken: number of rows from other sources that count against the budget.
+        subject: None draws its pixels like all others.
 
     Returns:
         The table, with pairs ordered by (i, j), and the statistics (see :func:`statistics`).
@@ -81,7 +90,7 @@ def build_matches(
     rows: dict[tuple[int, int], list[PairRows]] = {}
     with Progress(total, "matches", unit="pairs", logger=logger) as progress:
         for i, targets in pairs.items():
-            for j, classes, chosen in _source_rows(video, i, targets, order, seed, limit):
+            for j, classes, chosen in _source_rows(video, i, targets, order, seed, limit, subject):
                 counts[i, j] = classes
                 rows[i, j] = [chosen]
                 progress.advance()
@@ -93,7 +102,7 @@ def build_matches(
 
 
 def _source_rows(
-    video: MatchVideo, i: int, targets: list[int], order: Tensor, seed: int, limit: int
+    video: MatchVideo, i: int, targets: list[int], order: Tensor, seed: int, limit: int, subject: SubjectShare | None
 ) -> Iterator[tuple[int, _PairCounts, PairRows]]:
     """Yield the class counts and the sampled matches for each target of source frame i.
 
@@ -107,11 +116,17 @@ def _source_rows(
         uses += mask.valid
     by_uses = table_weights(np.arange(len(targets) + 1), video.options)
     weights = integer_weights(by_uses.astype(np.float32), order.device)[uses]
-    per_pair = [torch.cat([total_and_least(weights * masks[j].valid), masks[j].counts]) for j in targets]
+    on_subject = video.at_pixels(subject.masks[i]) if subject else None
+
+    def weights_of(mask: _PairMask) -> Tensor:
+        valid = weights * mask.valid
+        return favouring(valid, on_subject, subject.share, limit) if subject else valid
+
+    per_pair = [torch.cat([total_and_least(weights_of(masks[j])), masks[j].counts]) for j in targets]
     counts, tables = [], []
     for j, (total, least, *classes) in zip(targets, torch.stack(per_pair).tolist(), strict=True):
         mask = masks.pop(j)
-        chosen = draw(weights * mask.valid, order, limit, seed, (i, j), known=(total, least))
+        chosen = draw(weights_of(mask), order, limit, seed, (i, j), known=(total, least))
         counts.append(_PairCounts(*classes))
         tables.append(_rows(video, i, j, chosen, None if mask.flow is None else mask.flow[chosen]))
     yield from zip(targets, counts, (_stored(table, video.store.size) for table in download(tables)), strict=True)

@@ -108,12 +108,15 @@ class MatchVideo:
         """The pixels of frame i that the depth mask allows, bool [H * W]; all without a mask."""
         if self.depth_mask is None:
             return torch.ones(len(self.pixels), dtype=torch.bool, device=self._device)
-        h, w = self.depth_mask.shape[1:]
+        return self.at_pixels(self.depth_mask[i])
+
+    def at_pixels(self, mask: np.ndarray) -> Tensor:
+        """The values bool [H * W] that a mask [h, w], whose cells tile the frame, has at all pixels."""
+        h, w = mask.shape
         height, width = self.store.size
         cells = xy_like(self.pixels, w / width, h / height)
         x, y = ((self.pixels + 0.5) * cells).long().unbind(-1)
-        mask = upload(np.array(self.depth_mask[i]), self._device)
-        return mask[y.clamp(max=h - 1), x.clamp(max=w - 1)]
+        return upload(np.array(mask), self._device)[y.clamp(max=h - 1), x.clamp(max=w - 1)]
 
     def image(self, frame: int) -> Tensor:
         """Colours of a frame, float32 [3, H, W] in 0..1."""

@@ -6,8 +6,8 @@ What it adds to :class:`everypoint.motion.training.pairs.PairSampler`:
 * The second frame is drawn by its distance in time, in a window that does not grow. Pairs with few valid pixels are
   skipped.
 * omega falls to one half at the largest gap, not to zero.
-* Long-range matches form a separate table, and all its rows are equally likely. (The published loader draws as many
-  points per pair as the poorest pair has.)
+* Long-range matches form a separate table, whose rows are drawn regardless of their pair. (The published loader draws
+  as many points per pair as the poorest pair has.)
 
 A draw depends on (seed, step) only.
 """
@@ -49,7 +49,12 @@ class CadexSampler(PairSampler):
         dense = matches if is_long.all() else chosen_rows(matches, ~is_long)
         super().__init__(dense, options, run)
         self._firsts, self._longs = mix(run.seed, _FIRSTS), mix(run.seed, _LONG)
-        self.long = Sampler(chosen_rows(matches, is_long), options, run) if is_long.any() else None
+        self.long = None
+        if is_long.any():
+            long_range = chosen_rows(matches, is_long)
+            self.long = Sampler(long_range, options, run)
+            on_subject = run.subject.of_matches(long_range) if run.subject else None
+            self._long_draws = self._in_one_group(np.ones(len(long_range), bool), on_subject)
         gaps = torch.arange(matches.frames, dtype=torch.float64).clamp(min=self.gap_flat)
         density = torch.exp(-0.5 * (gaps / self.gap_sigma) ** 2)
         self._by_gap = (density / density[0] * _TOP).ceil().long().to(self.device)
@@ -89,4 +94,4 @@ class CadexSampler(PairSampler):
         if self.long is None:
             return None
         uniform = random_numbers(self._longs, step, self.long.options.long_points, self.device)
-        return self.long.gather(between(0, len(self.long.xy_i), uniform))
+        return self.long.gather(self._long_draws.any_rows(uniform))

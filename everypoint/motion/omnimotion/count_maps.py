@@ -13,20 +13,11 @@ from torch import Tensor
 
 from everypoint.base.artifacts.matches import Matches
 from everypoint.correspondences.filter.reservoir import count_weights, integer_weights
-from everypoint.motion.training.batches import rows_by_weight, running_sums
 
 
-class CountMaps:
-    """Draws the ``trainable`` bool [M] rows of a table that is an even sample of each pair's valid pixels."""
-
-    def __init__(self, matches: Matches, trainable: np.ndarray, device: torch.device) -> None:
-        weights = count_weights(estimated_counts(matches)) * trainable
-        self._sums = running_sums(integer_weights(weights, device))
-        self._offsets = torch.from_numpy(matches.offsets.astype(np.int64)).to(device)
-
-    def rows(self, pair: Tensor, uniform: Tensor) -> Tensor:
-        """Rows [B, n] of pairs [B], from float64 numbers [B, n] in [0, 1)."""
-        return rows_by_weight(self._sums, self._offsets, pair, uniform)
+def count_map_weights(matches: Matches, trainable: np.ndarray, device: torch.device) -> Tensor:
+    """The integer weights [M] of the ``trainable`` bool [M] rows of a table that is an even sample of each pair."""
+    return integer_weights(count_weights(estimated_counts(matches)) * trainable, device)
 
 
 def estimated_counts(matches: Matches) -> np.ndarray:

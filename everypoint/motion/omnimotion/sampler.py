@@ -8,7 +8,7 @@ Each step draws B pairs (id1, id2) and P matches per pair:
   two adjacent frames have a fixed weight.
 * Matches are rows of the table, drawn with replacement: evenly, or at first by the count maps if the table does not
   already follow them. Later, a share of them is drawn in proportion to their accumulated error, or to the error map of
-  their frame (:mod:`everypoint.motion.omnimotion.error_maps`).
+  their frame (:mod:`everypoint.motion.omnimotion.error_maps`). Each of these draws can also favour the subject.
 
 A draw depends only on (seed, step) and on the sampler's state, which are the errors.
 """
@@ -25,16 +25,17 @@ from torch import Tensor
 from everypoint.base.artifacts.matches import Matches
 from everypoint.config.models import RayDraws
 from everypoint.errors import InputError
-from everypoint.motion.omnimotion.count_maps import CountMaps
+from everypoint.motion.omnimotion.count_maps import count_map_weights
 from everypoint.motion.omnimotion.error_maps import EVERY_STEPS, MATCHES_PER_FRAME, ErrorMaps
 from everypoint.motion.training import schedules
 from everypoint.motion.training.batches import (
+    EVEN_WEIGHT,
     Batch,
+    RowDraws,
     SamplingRun,
     by_weight,
     mix,
     random_numbers,
-    rows_by_weight,
     running_sums,
 )
 from everypoint.motion.training.pairs import PairSampler
@@ -71,11 +72,12 @@ class RaySampler(PairSampler):
             self._adjacent = self._tensor(adjacent[:: -(-len(adjacent) // affordable)])
             self._size = matches.size
         self._hard_points = self._tensor(_spread(options.points, options.hard_share))
-        self._count_maps = CountMaps(matches, self._trainable, self.device) if run.count_maps else None
-        self._errors = None
+        self._count_maps = self._errors = None
+        if run.count_maps:
+            self._count_maps = self._by_pair.weighted(count_map_weights(matches, self._trainable, self.device))
         if options.hard_share:
             first_frame, trainable = self.pairs[:, 0].contiguous(), self._tensor(self._trainable)
-            self._errors = MatchErrors(self.offsets, first_frame, self.frames, trainable, quantile=self.hard_quantile)
+            self._errors = MatchErrors(self._by_pair, first_frame, self.frames, trainable, quantile=self.hard_quantile)
 
     def allowed_gap(self, step: int) -> int:
         """The largest gap at a step."""
@@ -174,7 +176,7 @@ class MatchErrors:
     weight of a frame is the mean clipped error of the measured matches that start in it.
 
     Args:
-        offsets: int64 [P + 1], rows of each pair.
+        by_pair: the rows of each of P pairs.
         first_frame: int64 [P], frame i of each pair.
         frames: T.
         trainable: bool [M]; other matches are never drawn and enter no mean.
@@ -182,13 +184,14 @@ class MatchErrors:
     """
 
     def __init__(
-        self, offsets: Tensor, first_frame: Tensor, frames: int, trainable: Tensor, *, quantile: float
+        self, by_pair: RowDraws, first_frame: Tensor, frames: int, trainable: Tensor, *, quantile: float
     ) -> None:
         self.quantile = quantile
-        self._offsets, self._first_frame, self._trainable = offsets, first_frame, trainable
+        self._offsets, self._first_frame, self._trainable = by_pair.offsets, first_frame, trainable
         self.error = torch.full(trainable.shape, _UNSEEN, device=trainable.device)  # float32 [M], px
         self.frame_weight = torch.ones(frames, dtype=torch.int64, device=trainable.device)
-        self._sums = running_sums(trainable.long())  # of the weights
+        self._draws = by_pair
+        self._weigh(EVEN_WEIGHT * trainable)
 
     def fold(self, rows: Tensor, error: Tensor, counts: Tensor, memory: float = ERROR_MEMORY) -> None:
         """Update the running means of rows [R] with errors [R] (px), where ``counts`` bool [R].
@@ -226,12 +229,16 @@ class MatchErrors:
         usual = torch.where(numbers > 0, sums / numbers.clamp(min=1), everywhere).round().long()
         usual = usual.repeat_interleave(self._offsets.diff(), output_size=len(level))
         floor = round(least * _TOP)
-        self._sums = running_sums((torch.where(seen, level, usual) + floor) * self._trainable)
+        self._weigh((torch.where(seen, level, usual) + floor) * self._trainable)
         self.frame_weight = self._frame_weights(sums, numbers, everywhere, least)
+
+    def _weigh(self, weights: Tensor) -> None:
+        """Draw by these weights [M] from now on. A checkpoint has them as they are before the subject is favoured."""
+        self._weights, self._draws = weights.short(), self._draws.weighted(weights.long())
 
     def rows(self, pair: Tensor, uniform: Tensor) -> Tensor:
         """Rows [B, n] of pairs [B] in proportion to their weights, from float64 numbers [B, n] in [0, 1)."""
-        return rows_by_weight(self._sums, self._offsets, pair, uniform)
+        return self._draws.rows(pair, uniform)
 
     def frames(self, eligible: Tensor, uniform: Tensor) -> Tensor:
         """Frames [n] among ``eligible`` bool [T] (at least one) by weight, from numbers [n] in [0, 1)."""
@@ -239,12 +246,12 @@ class MatchErrors:
 
     def state(self) -> dict[str, Tensor]:
         """Running means, and the weights of the last refresh (int16 holds them)."""
-        return {"error": self.error, "weight": self._sums.diff().short(), "frame_weight": self.frame_weight}
+        return {"error": self.error, "weight": self._weights, "frame_weight": self.frame_weight}
 
     def load_state(self, state: dict[str, Tensor]) -> None:
         self.error.copy_(state["error"])
         self.frame_weight = state["frame_weight"].to(self.error.device)
-        self._sums = running_sums(state["weight"].to(self.error.device).long())
+        self._weigh(state["weight"].to(self.error.device))
 
     def _limit(self, seen: Tensor) -> Tensor:
         """The quantile (linear between ranks) of a spread sample of the errors ``seen`` bool [M]; a scalar > 0.

@@ -29,8 +29,7 @@ class MiningTrackSampler(TrackSampler):
         self._period = max(1, schedules.step_of(RaySampler.hard_start, run.steps))
         self._pair = self.rows.new_zeros(1)  # all rows compete, as the matches of a single pair do
         trainable = torch.zeros_like(self._visible).index_fill_(0, self.rows, True)
-        offsets = self.rows.new_tensor([0, len(trainable)])
-        self._errors = MatchErrors(offsets, self._pair, 1, trainable, quantile=RaySampler.hard_quantile)
+        self._errors = MatchErrors(self._draws, self._pair, 1, trainable, quantile=RaySampler.hard_quantile)
         adjacent = self.rows[~self._to_next_frame(self.rows).occluded]
         self._adjacent = adjacent[:: len(adjacent) // (MATCHES_PER_FRAME * tracks.frames) | 1]
 
@@ -38,7 +37,7 @@ class MiningTrackSampler(TrackSampler):
         """The batch of a step, with the share ``hard_share`` drawn by error."""
         which, where = self._numbers(step, count)
         hard = round(len(which) * self._options.hard_share)
-        rows = torch.cat([self._errors.rows(self._pair, which[None, :hard])[0], self._even_rows(which[hard:])])
+        rows = torch.cat([self._errors.rows(self._pair, which[None, :hard])[0], self._draws.any_rows(which[hard:])])
         return self._matches(step, rows, where)
 
     def fold(self, batch: Batch, error: Tensor) -> None:

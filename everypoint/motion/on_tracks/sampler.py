@@ -29,6 +29,8 @@ class TrackSampler(BaseSampler):
         usable = tracks.visible & (tracks.visible.sum(1, keepdims=True) > 1)
         apart = held_out(len(usable) + 1, run.holdout)[1:, None] & (usable.any(1).sum() > 100)
         self.rows, self.held_out = (self._tensor(np.flatnonzero(usable & part)) for part in (~apart, apart))
+        on_subject = run.subject.of_tracks(tracks).ravel() if run.subject else None
+        self._draws = self._in_one_group((usable & ~apart).ravel(), on_subject)
         last = tracks.span - 1 - tracks.visible[:, ::-1].argmax(1)
         self._ends = self._tensor(np.stack([tracks.visible.argmax(1), last]))
         self._tracks = tracks
@@ -42,7 +44,7 @@ class TrackSampler(BaseSampler):
     def draw(self, step: int, count: int | None = None) -> Batch:
         """The batch of a step."""
         which, where = self._numbers(step, count)
-        return self._matches(step, self._even_rows(which), where)
+        return self._matches(step, self._draws.any_rows(which), where)
 
     @override
     def candidates(self, step: int, factor: int) -> tuple[Batch, int]:
@@ -51,9 +53,6 @@ class TrackSampler(BaseSampler):
 
     def _numbers(self, step: int, count: int | None) -> Tensor:
         return random_numbers(self.seed, step, 2 * (count or self.count), self.device).view(2, -1)
-
-    def _even_rows(self, which: Tensor) -> Tensor:
-        return self.rows.index_select(0, between(0, len(self.rows), which))
 
     def _matches(self, step: int, rows: Tensor, where: Tensor) -> Batch:
         """Pair each row with a random other frame of its track, within a gap that grows with the step."""

@@ -6,6 +6,7 @@ are therefore never drawn, and equal states give equal draws.
 
 from __future__ import annotations
 
+import copy
 import functools
 from typing import Any, NamedTuple
 
@@ -15,9 +16,12 @@ import torch.nn.functional as F
 from torch import Tensor
 
 from everypoint.base.artifacts.matches import OCCLUDED, Matches
+from everypoint.correspondences.filter.reservoir import subject_factor
 from everypoint.motion.training.camera import camera_affines
+from everypoint.supervision.subject import Subject
 
 _GOLDEN = 2654435761  # Knuth's multiplier; it spreads the held-out rows evenly
+EVEN_WEIGHT = 256  # of a row, if all are alike; so a factor on it is hardly rounded
 
 
 class SamplingRun(NamedTuple):
@@ -29,6 +33,8 @@ class SamplingRun(NamedTuple):
     holdout: float = 0.0  # share of rows that are never drawn
     device: torch.device | str = "cpu"  # of the matches and of all draws
     count_maps: bool = False  # whether the table is an even sample, so that the sampler must apply the count maps
+    subject: Subject | None = None  # None: its matches are drawn like all others
+    subject_share: float = 0.0  # of a batch, at least
 
 
 class Batch(NamedTuple):
@@ -49,9 +55,16 @@ class BaseSampler:
 
     def __init__(self, run: SamplingRun) -> None:
         self.seed, self.scale, self.device = run.seed, run.scale, torch.device(run.device)
+        self._subject_share = run.subject_share
 
     def _tensor(self, array: np.ndarray) -> Tensor:
         return torch.from_numpy(np.ascontiguousarray(array)).to(self.device)
+
+    def _in_one_group(self, is_drawn: np.ndarray, on_subject: np.ndarray | None) -> RowDraws:
+        """Draws the rows that ``is_drawn`` bool [M] marks. They are equally likely, unless the subject is favoured."""
+        offsets, favoured = np.array([0, len(is_drawn)]), None if on_subject is None else self._tensor(on_subject)
+        draws = RowDraws(self._tensor(offsets), favoured, self._subject_share)
+        return draws.weighted(EVEN_WEIGHT * self._tensor(is_drawn))
 
     def candidates(self, step: int, factor: int) -> tuple[Batch, int]:
         """``factor`` times a step's matches without hard mining, and the number of equal groups that a batch has."""
@@ -92,6 +105,44 @@ class Sampler(BaseSampler):
         return Batch(rows, i, j, xy_i, xy_j, torch.ones_like(xy_i[:, 0]), torch.zeros_like(occluded), occluded)
 
 
+class RowDraws:
+    """Draws rows of a table in proportion to integer weights, within groups such as the pairs of frames.
+
+    Where the subject has less than ``share`` of a group's weight, the weights of its rows are raised by a common
+    factor. So the subject and the rest each keep their proportions, such as those of hard mining.
+
+    Args:
+        offsets: int64 [G + 1]; the rows offsets[g]:offsets[g + 1] form group g.
+        on_subject: bool [M]. None: no row is favoured.
+        share: of the subject.
+    """
+
+    def __init__(self, offsets: Tensor, on_subject: Tensor | None = None, share: float = 0.0) -> None:
+        self.offsets, self._on_subject, self._share = offsets, on_subject, share
+        self._sums = offsets.new_empty(0)  # the running sums of the weights
+
+    def weighted(self, weights: Tensor) -> RowDraws:
+        """The same groups and subject, with the weights int64 [M]."""
+        if self._on_subject is not None:
+            own, total = (running_sums(of)[self.offsets].diff() for of in (weights * self._on_subject, weights))
+            factor = subject_factor(own, total, self._share)
+            factor = factor.repeat_interleave(self.offsets.diff(), output_size=len(weights))
+            weights = torch.where(self._on_subject, (weights * factor).long(), weights)
+        draws = copy.copy(self)
+        draws._sums = running_sums(weights)
+        return draws
+
+    def rows(self, group: Tensor, uniform: Tensor) -> Tensor:
+        """Rows [B, n] of groups [B], from float64 numbers [B, n] in [0, 1)."""
+        ends = self._sums[self.offsets]
+        marks = between(ends[group, None], ends[group + 1, None], uniform)
+        return torch.searchsorted(self._sums, marks, right=True) - 1
+
+    def any_rows(self, uniform: Tensor) -> Tensor:
+        """Rows [n] of all groups, from float64 numbers [n] in [0, 1)."""
+        return torch.searchsorted(self._sums, between(0, self._sums[-1], uniform), right=True) - 1
+
+
 def mix(seed: int, step: int) -> int:
     """A 63-bit seed from (seed, step), different for neighbours (splitmix64's finaliser)."""
     value = (seed * 0x9E3779B97F4A7C15 + step + 1) % 2**64
@@ -129,13 +180,3 @@ def by_weight(weight: Tensor, uniform: Tensor) -> Tensor:
 def running_sums(values: Tensor) -> Tensor:
     """Sums [M + 1] of the first 0 ... M of integers [M]."""
     return F.pad(values.cumsum(0), (1, 0))
-
-
-def rows_by_weight(sums: Tensor, offsets: Tensor, pair: Tensor, uniform: Tensor) -> Tensor:
-    """Rows [B, n] of pairs [B], drawn in proportion to their integer weights, from float64 numbers [B, n] in [0, 1).
-
-    ``sums`` are the :func:`running_sums` of the weights of all rows, and ``offsets`` the first row of each pair.
-    """
-    ends = sums[offsets]
-    marks = between(ends[pair, None], ends[pair + 1, None], uniform)
-    return torch.searchsorted(sums, marks, right=True) - 1

@@ -19,6 +19,7 @@ from everypoint.motion.model import VideoModel
 from everypoint.motion.training.clock import TrainingClock
 from everypoint.motion.training.pictures import Pictures
 from everypoint.motion.training.snapshots import Snapshots, remove_snapshots
+from everypoint.motion.training.subject_log import SubjectLog
 from everypoint.motion.training.trainer import Trainer
 
 CURVE_SECONDS = 10.0  # at least, between two writes of train.jsonl besides those at checkpoints
@@ -56,9 +57,11 @@ class Fitting(Loop):
         pictures: Pictures | None = None,
         snapshots: Snapshots | None = None,
         as_model: Callable[[VideoModel], dict[str, Any]] = lambda _: {},
+        subject_log: SubjectLog | None = None,
     ) -> None:
         super().__init__(trainer, checkpoints)
         self._pictures, self._snapshots, self._as_model = pictures, snapshots, as_model
+        self._subject_log = subject_log
         self._pictured_step, self._curve_written = 0, -math.inf
         self._clock = TrainingClock()  # it also counts the steps that a collapse has cost
         if names := trainer.plugins.in_step:
@@ -218,11 +221,14 @@ class Fitting(Loop):
         self.require_finite(math.isfinite(row["loss"]) and trainer.is_finite(), step)
         row |= {"seconds": round(seconds, 3), "learning_rate": trainer.rates[0]} | errors
         self._check_for_collapse({"step": step, **row})
+        row |= self._subject_log.row(trainer.last_matches) if self._subject_log else {}
         row |= self._snapshot(step) | ({RETRIES: self._retries} if self._retries else {})
         self.rows.append({"step": step, "phase_start": self._phase_start, **row})
         if self._health.good_step == step or held_out_error(row) is None or not trainer.lowers_error:
             self._good = self._copied_state(step)
         self._show_row(step, row)
+        if self._subject_log and step in (self.options.log_every, self.options.steps):  # hard mining changes the share
+            self._subject_log.log(self.rows)
 
     def _snapshot_row(self, step: int, seconds: float) -> None:
         """Append the row of a snapshot between two regular ones. A held-out error in it could stop the fit early."""

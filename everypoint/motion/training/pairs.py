@@ -14,7 +14,16 @@ from torch import Tensor
 
 from everypoint.base.artifacts.matches import Matches
 from everypoint.errors import ArtifactError, InputError
-from everypoint.motion.training.batches import Batch, Sampler, SamplingRun, between, by_weight, random_numbers
+from everypoint.motion.training.batches import (
+    EVEN_WEIGHT,
+    Batch,
+    RowDraws,
+    Sampler,
+    SamplingRun,
+    between,
+    by_weight,
+    random_numbers,
+)
 
 
 class PairSampler(Sampler):
@@ -30,6 +39,9 @@ class PairSampler(Sampler):
         first = np.concatenate([[0], np.cumsum(self._trainable)])[matches.offsets]  # of each pair in ``all_rows``
         self._first = self._tensor(first)
         self._prepare_frames(matches, np.diff(first))
+        on_subject = self._tensor(run.subject.of_matches(matches)) if run.subject else None
+        self._by_pair = RowDraws(self.offsets, on_subject, run.subject_share)
+        self._favouring = self._by_pair.weighted(EVEN_WEIGHT * self._tensor(self._trainable)) if run.subject else None
 
     def _prepare_frames(self, matches: Matches, rows: np.ndarray) -> None:
         """Build the tables of candidates per frame from the number of trainable rows [P] per pair."""
@@ -91,7 +103,9 @@ class PairSampler(Sampler):
         raise NotImplementedError
 
     def _rows(self, step: int, pair: Tensor, uniform: Tensor, *, by_error: bool) -> Tensor:
-        """Rows [B, P] of pairs [B], from numbers [B, P] in [0, 1). By default, all are equally likely."""
+        """Rows [B, P] of pairs [B], from numbers [B, P] in [0, 1). By default, only the subject is favoured."""
+        if self._favouring:
+            return self._favouring.rows(pair, uniform)
         return self.all_rows[between(self._first[pair, None], self._first[pair + 1, None], uniform)]
 
     def _batch(self, rows: Tensor, swapped: Tensor, gap: float) -> Batch:

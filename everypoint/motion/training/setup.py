@@ -11,19 +11,21 @@ from everypoint.config.trackers import ModelPreset
 from everypoint.motion.layers.replaced import build_model
 from everypoint.motion.training.batches import SamplingRun
 from everypoint.motion.training.schedules import scale_of
+from everypoint.supervision.subject import Subject
 
 HOLDOUT = 0.02  # share of the matches or tracks that measure the error and are never trained on
 Prior = tuple[np.ndarray, np.ndarray | None]  # depth [T, h, w], and bool of the same shape: known there
 
 
 class Setup(NamedTuple):
-    """The preset, device, seed, frames and depth prior of one fit."""
+    """The preset, device, seed, frames, depth prior and subject of one fit."""
 
     preset: ModelPreset
     device: torch.device | str
     seed: int  # of initial values and draws
     images: np.ndarray | None = None  # uint8 [T, H, W, 3]; only models with colours need them
     prior: Prior | None = None
+    subject: Subject | None = None
 
     def model_of(self, data: Matches | LongTracks) -> Any:
         """A new model, on the host."""
@@ -31,7 +33,9 @@ class Setup(NamedTuple):
 
     def run(self, steps: int, scale: float = 1.0) -> SamplingRun:
         """What a sampler must know about a run of so many steps."""
-        return SamplingRun(self.seed, steps, scale, HOLDOUT, self.device)
+        share = self.preset.optimize.subject_share
+        subject = self.subject if share else None
+        return SamplingRun(self.seed, steps, scale, HOLDOUT, self.device, subject=subject, subject_share=share)
 
     def published_run(self, published_steps: int) -> SamplingRun:
         """The run of a published schedule, stretched to the preset's steps."""

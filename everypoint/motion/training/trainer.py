@@ -37,6 +37,11 @@ class StepSettings(NamedTuple):
         return tuple(self.weights), self.flags
 
 
+def _matches_of(given: Any) -> Batch:
+    """The matches in the result of :meth:`Trainer.draw`."""
+    return given if isinstance(given, Batch) else given[0]
+
+
 class Trainer:
     """Base class: model, optimiser and sampler of one run. A step depends only on (seed, step) and :meth:`state`.
 
@@ -57,6 +62,7 @@ class Trainer:
     warm_started = False  # whether it has started from a finished model
     max_loss_rise = math.inf  # factor over a phase's first loss; unlimited if one outlier can raise the loss
     rate_factor = 1.0  # on all learning rates; it falls after a collapse
+    last_matches: Batch  # of the last step
     fall = 20_000, 0.5  # published steps after which the learning rates fall, and by which factor
 
     def __init__(
@@ -94,6 +100,7 @@ class Trainer:
         with self.plugins.during(step):
             if self.plugins.rule and self.learns_motion(plan):
                 given = self._resampled(given, step)
+            self.last_matches = _matches_of(given)
             if self.captured is not None:
                 found = self.captured(plan.phase, given, [*plan.rates, *plan.weights.values()])
             if found is None:
@@ -122,8 +129,7 @@ class Trainer:
         with self.backend.step():
             terms, error = self.losses(given, plan)
         if self.plugins.losses:
-            matches = given if isinstance(given, Batch) else given[0]
-            terms |= self.plugins.terms(matches if self.learns_motion(plan) else None, self.pixel_map())
+            terms |= self.plugins.terms(_matches_of(given) if self.learns_motion(plan) else None, self.pixel_map())
         loss = torch.stack(list(terms.values())).sum()
         self.optimizer.zero_grad()
         loss.backward()

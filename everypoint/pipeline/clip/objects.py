@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from everypoint.base.artifacts.long_tracks import Labels
 from everypoint.base.artifacts.video import VideoMeta, hashes_conflict
 from everypoint.data.video.sizes import source_sizes
 from everypoint.data.video.sources.discover import Entry
@@ -58,6 +59,12 @@ def objects_in(listing: str | Path | None, meta: VideoMeta) -> Objects | None:
     from everypoint.applications.segmentation.stored import load_objects
 
     return load_objects(listing, meta)
+
+
+def labels_in(listing: Path | None, video: VideoMeta) -> Labels | None:
+    """The label images of the objects that their stage has listed, if it has."""
+    found = objects_in(listing, video)
+    return None if found is None else found.coarse
 
 
 def network_for(footage: Footage) -> Sam2:

@@ -37,8 +37,8 @@ from everypoint.config.cost import (
 )
 from everypoint.config.cotracker_cost import source_cost
 from everypoint.config.features import ResNet
-from everypoint.config.flow import POWERS, count_pairs
-from everypoint.config.matches import CotrackerMatches, MatchSource, SparseOptions
+from everypoint.config.flow import POWERS, Dis, count_pairs
+from everypoint.config.matches import CotrackerMatches, MatchSource, QuickMatches, SparseOptions
 from everypoint.config.trackers import TRAINED, TRAINED_MB, DraftPreset, ModelPreset, Preset, WalkPreset
 from everypoint.config.tracking.long_tracks import JOINED_ABOVE, SPAN_FRAMES
 from everypoint.config.tracking.semantic import KEPT_WINDOWS
@@ -147,7 +147,17 @@ def _source(size: Size, source: MatchSource, megabytes: float) -> Cost:
     """The work of a source itself. ``megabytes`` is the guess for sources whose memory has not been measured."""
     if isinstance(source, CotrackerMatches):
         return source_cost(source, size)
+    if isinstance(source, QuickMatches):
+        return _quick_source(size, source)
     return source.cost(size, megabytes)
+
+
+def _quick_source(size: Size, source: QuickMatches) -> Cost:
+    """``quick`` in each temporal window of the long tracks, without the memory of torch itself."""
+    preset = WalkPreset(flow=Dis(quality="lean"), features=source.features)
+    windows, frame = sliding_windows(size.frames, SPAN_FRAMES), (size.height, size.width)
+    one = _quick(Size(len(windows[0]), *preset.tracked_size(frame)), preset, source.tracks_in(frame))
+    return Cost(len(windows) * one.seconds, one.megabytes - TORCH_MB)
 
 
 def _source_bytes(size: Size, options: SparseOptions) -> float:
@@ -187,6 +197,8 @@ def source_tracks(size: Size, source: MatchSource) -> Cost:
 
 def _tracks_bytes(size: Size, source: MatchSource) -> float:
     """Of the grids that a tracker follows. A file is assumed to have one grid of 100 x 100 points."""
+    if isinstance(source, QuickMatches):
+        return 13 * size.frames * source.tracks_in((size.height, size.width)) * max(1, size.frames / SPAN_FRAMES)
     grids = math.ceil(size.frames / getattr(source, "query_stride", size.frames))
     return 13 * size.frames * grids * getattr(source, "grid", 100) ** 2
 

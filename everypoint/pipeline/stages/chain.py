@@ -133,6 +133,7 @@ class Chain:
             # Converted matches have passed the authors' filter, and their occluded ones would fail ours.
             unchecked = preset.sparse.model_copy(update={"appearance_threshold": None})
             preset = preset.model_copy(update={"sparse": unchecked})
+        favours_subject = preset.flow and preset.optimize.subject_share
         return self._method(
             "matches",
             preset.flow.kind if preset.flow else next(iter(preset.sparse.sources)),
@@ -141,6 +142,8 @@ class Chain:
             flow=self.flow(preset.flow),
             depth=self.depth(preset.masking_depth if preset.flow else None),
             sparse=[self._sparse(preset, source, seed) for source in preset.sparse.sources],
+            entry=self._source(*self._marking(preset)) if favours_subject else None,
+            objects=self.objects if favours_subject else None,
             options=preset,
             seed=seed,
         )
@@ -191,7 +194,7 @@ class Chain:
         preset = cast(ModelPreset, self._runs[name].preset)
         if not (count := self._video.count_windows(preset)):
             return self.fit(name)
-        windows = self._step("window", name, **self._footage(*_scoring(preset)), **self._of_fit(name))
+        windows = self._step("window", name, **self._footage(*self._beside_fit(preset)), **self._of_fit(name))
         windows.parts = _parts(count)
         own = {"options": preset, "seed": self._seed(name), "arrays": self._arrays(preset)}
         return self._step("join", name, windows=windows, meta=self._meta, **own)
@@ -210,16 +213,25 @@ class Chain:
             depth=self.depth(preset.depth if plugins.depth else preset.depth_prior),
             features=self.features(preset.features if plugins.features else None),
             arrays=self._arrays(preset),
-            entry=self._source(*_scoring(preset)),
+            entry=self._source(*self._beside_fit(preset)),
             **self._of_fit(name),
         )
 
     def _of_fit(self, name: str) -> dict[str, Any]:
-        """Only a fit to long tracks can use the objects."""
+        """Objects order the first depth of long tracks, and are the subject that a sampler may favour."""
         run = self._runs[name]
-        objects = self.objects if cast(ModelPreset, run.preset).long_tracks else None
+        preset = cast(ModelPreset, run.preset)
+        objects = self.objects if preset.long_tracks or preset.optimize.subject_share else None
         start = self.model(run.start) if run.start else None
         return {"objects": objects, "start": start, "options": run.preset, "seed": self._seed(name)}
+
+    def _beside_fit(self, preset: ModelPreset) -> list[str]:
+        """The files beside the video that a fit reads. Annotations score its snapshots."""
+        return ["annotations"] * bool(preset.optimize.score_every) + self._marking(preset)
+
+    def _marking(self, preset: ModelPreset) -> list[str]:
+        """The files beside the video that mark the subject, if the sampler favours it."""
+        return ["mask"] * bool(preset.optimize.subject_share and self._config.queries.mask != "ignore")
 
     def _arrays(self, preset: ModelPreset) -> dict[str, Path | None]:
         """The user's arrays that the plug-ins of a fit read."""
@@ -331,11 +343,6 @@ def _as_input(value: Any) -> Any:
     if isinstance(value, list):
         return list(map(_as_input, value))
     return value.file() if isinstance(value, Step) else value
-
-
-def _scoring(preset: ModelPreset) -> list[str]:
-    """The files beside the video that score the snapshots of a fit."""
-    return ["annotations"] if preset.optimize.score_every else []
 
 
 def _parts(count: int) -> list[str]:

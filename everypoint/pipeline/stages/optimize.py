@@ -7,12 +7,13 @@ from typing import cast
 
 from everypoint.base.artifacts.long_tracks import Labels
 from everypoint.base.artifacts.runs.fit_log import SNAPSHOTS
-from everypoint.base.artifacts.video import VideoMeta, load_meta
+from everypoint.base.artifacts.video import load_meta
 from everypoint.config.extensions.method_code import fit_code
 from everypoint.config.trackers import ModelPreset
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
-from everypoint.pipeline.clip.objects import objects_in
+from everypoint.pipeline.clip.objects import labels_in
+from everypoint.pipeline.clip.subject import subject_of
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
 from everypoint.pipeline.stages.framework.declaration import Role, Stage, UserFile
@@ -45,7 +46,7 @@ def run(
     A try that was killed goes on from its last checkpoint.
     It learns from ``long_tracks`` or ``matches``. ``depth`` is the prior that a model starts from.
     Objects come from the stage's listing ``objects``, or as ``labels``. ``start`` is a model to train further.
-    The annotations of ``entry`` score the snapshots of ``optimize.score_every``.
+    The annotations of ``entry`` score the snapshots of ``optimize.score_every``, and its mask marks the subject.
     Plug-ins read the ``features`` and the ``arrays`` that they have declared. ``video`` is the video's name.
     """
     from everypoint.data.video.sidecars import read_annotations
@@ -67,7 +68,8 @@ def run(
         arrays=_checked_arrays(arrays or {}, options, name),
         video=name,
     )
-    optimize(inputs, Setup(options, place, seed), output.parent, name=preset, key=digest)
+    subject = subject_of(frames.parent, entry, None, labels)
+    optimize(inputs, Setup(options, place, seed, subject=subject), output.parent, name=preset, key=digest)
 
 
 def _checked_arrays(arrays: dict[str, Path | None], preset: ModelPreset, video: str) -> dict[str, Path]:
@@ -78,12 +80,6 @@ def _checked_arrays(arrays: dict[str, Path | None], preset: ModelPreset, video: 
             why = f"{path} is missing" if path else "this video has no file that it could lie beside"
             raise InputError(what, why, f"optimize.array_folder can name a folder with {video}.{name}.npy")
     return cast(dict[str, Path], arrays)
-
-
-def labels_in(listing: Path | None, video: VideoMeta) -> Labels | None:
-    """Those of the objects that their stage has listed, if it has."""
-    found = objects_in(listing, video)
-    return None if found is None else found.coarse
 
 
 STAGE = Stage(

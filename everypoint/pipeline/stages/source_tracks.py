@@ -58,6 +58,7 @@ STAGE = Stage(
     ignored=lambda _: ("sparse.cotracker.cycle_threshold",),  # the filter applies it
     methods=lambda step: [source_of(step)],
     weights=lambda step: [source_of(step)],
+    loads_bundled_weights=True,
     gpu_speed=30.0,
     needs_device=lambda step: source_of(step).needs_device,
     cost=lambda step: costs.source_tracks(step.video.size, source_of(step)),

@@ -81,6 +81,7 @@ STAGE = Stage(
     sections=lambda step: [f"sparse.{step.arguments['source']}", "sparse.per_pair"],
     methods=lambda step: [source_of(step)],
     weights=lambda step: [] if step.arguments["source"] == "mutual" else [source_of(step)],  # which reads features
+    loads_bundled_weights=True,
     gpu_speed=30.0,
     needs_device=lambda step: source_of(step).needs_device,
     cost=lambda step: costs.sparse(step.video.size, step.options.sparse, step.arguments["source"]),

@@ -34,11 +34,11 @@ from everypoint.data.video.sources.user_files import user_file
 from everypoint.errors import ArtifactError, InputError, shown
 from everypoint.geometry import index_to_raster
 from everypoint.pipeline.clip.footage import Footage
+from everypoint.pipeline.clip.objects import labels_in
 from everypoint.pipeline.clip.opening import frames_for
 from everypoint.pipeline.clip.runs import parent_of
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.parts import part_of
-from everypoint.pipeline.stages import optimize
 from everypoint.pipeline.stages.chain import Chain
 from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, gpu_by_preset
 from everypoint.pipeline.stages.framework.runner import Runner
@@ -85,7 +85,7 @@ def run(
         work,
         events,
         threads,
-        labels or optimize.labels_in(objects, video),
+        labels or labels_in(objects, video),
         start,
     )
     remove([output], Records.of(output), root=STAGE.video_folder(output))

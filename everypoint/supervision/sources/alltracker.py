@@ -14,7 +14,7 @@ import numpy as np
 
 from everypoint.base.artifacts.folder import sha256_of
 from everypoint.data.assets.fetch import locate
-from everypoint.supervision.sources.base import TrackerSource
+from everypoint.supervision.sources.base import SparseVideo, TrackerSource
 from everypoint.trackers.trained.alltracker.video import AllTrackerVideo
 from everypoint.trackers.trained.point_tracks import PointTracks, query_groups
 
@@ -26,8 +26,9 @@ class AllTrackerSource(TrackerSource):
         own = self._options.depends() | {"weights": sha256_of(locate(self._options.weights))}
         return {"source": "alltracker", "per_pair": self._per_pair} | own
 
-    def _groups(self, frames: np.ndarray, seed: int) -> Iterator[tuple[PointTracks, np.ndarray]]:
+    def _groups(self, video: SparseVideo, seed: int) -> Iterator[tuple[PointTracks, np.ndarray]]:
         """The tracks of each frame's grid, and where they count."""
+        frames = video.frames
         options, size, tracker = self._options, frames.shape[1:3], AllTrackerVideo(frames, self._options, self._device)
         for queries in query_groups(len(frames), size, options.query_stride, options.grid, 1, seed):
             found = tracker.track(queries)

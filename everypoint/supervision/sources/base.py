@@ -60,13 +60,13 @@ class TrackerSource(SparseSource):
 
     def rows(self, video: SparseVideo, seed: int) -> MatchRows:
         reservoir = PairReservoir(len(video.frames), self._per_pair, seed)
-        for tracks, sets in self._groups(video.frames, seed):
+        for tracks, sets in self._groups(video, seed):
             reservoir.add(tracks.xy, tracks.score, sets)
         return reservoir.rows(self.FLAGS)
 
     def tracks(self, video: SparseVideo, seed: int) -> Iterator[UncheckedTracks]:
-        return (UncheckedTracks.one_way(tracks.xy, sets == 1) for tracks, sets in self._groups(video.frames, seed))
+        return (UncheckedTracks.one_way(tracks.xy, sets == 1) for tracks, sets in self._groups(video, seed))
 
-    def _groups(self, frames: np.ndarray, seed: int) -> Iterator[tuple[PointTracks, np.ndarray]]:
+    def _groups(self, video: SparseVideo, seed: int) -> Iterator[tuple[PointTracks, np.ndarray]]:
         """Each group's tracks and their sets of matching frames, uint8 [T, N]: 0 for none, 1 for the query's."""
         raise NotImplementedError

@@ -52,9 +52,9 @@ class CotrackerSource(TrackerSource):
             usable[start, np.arange(len(start))] = True
             yield UncheckedTracks(tracks.xy, usable, np.maximum(error, at_query), start)
 
-    def _groups(self, frames: np.ndarray, seed: int) -> Iterator[tuple[PointTracks, np.ndarray]]:
+    def _groups(self, video: SparseVideo, seed: int) -> Iterator[tuple[PointTracks, np.ndarray]]:
         """The tracks of each group of queries, with the result of the cycle check that is explained at the top."""
-        threshold = self._options.cycle_threshold
+        frames, threshold = video.frames, self._options.cycle_threshold
         for queries, tracks, error, at_query in self._round_trips(frames, seed):
             alone = np.where(np.arange(len(frames))[:, None] > queries[:, 0], AFTER, BEFORE)
             yield tracks, ((error <= threshold) * np.where(at_query <= threshold, TRUSTED, alone)).astype(np.uint8)
