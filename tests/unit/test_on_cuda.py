@@ -29,6 +29,7 @@ from everypoint.config.matches import (
     MatchSource,
     Mutual,
     PluginMatches,
+    QuickMatches,
     TrackFiles,
     XFeat,
 )
@@ -202,7 +203,8 @@ METHODS: dict[type[Options], tuple[Callable, dict[str, Callable[[Path], Options]
         },
     ),
 }
-WITHOUT = {TrackFiles, PluginMatches}  # one reads a file, and the other only names the device to a function
+# They read a file, only name the device to a function, and run on the CPU.
+WITHOUT = {TrackFiles, PluginMatches, QuickMatches}
 
 
 def _depth_weights(folder: Path, kind: str) -> str:

@@ -95,6 +95,7 @@ IN_GUIDES = [
     "optimize.roll_back",
     "optimize.score_every",
     "optimize.steps",
+    "optimize.subject_share",
     "options",
     "refine",
     "semantic.cells",
@@ -108,6 +109,7 @@ IN_GUIDES = [
     "sparse.plugin.name",
     "sparse.plugin.options",
     "sparse.plugin.weights",
+    "sparse.quick",
     "sparse.tracks",
 ]
 

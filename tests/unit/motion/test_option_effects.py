@@ -19,6 +19,7 @@ from everypoint.errors import ConfigError
 from everypoint.motion.fit import _prior_scale, prepare
 from everypoint.motion.inference.tracker import open_tracker
 from everypoint.motion.training import on_tracks
+from everypoint.supervision.subject import Subject
 from everypoint.trackers.base import TrackInputs
 from tests.plugins import install
 from tests.stages import steps_of
@@ -47,6 +48,7 @@ OF_THE_LOOP = re.compile(r"optimize\.(max_seconds|early_stop|roll_back|log_every
 LIMITS = {"gradient_clip": 1e-6, "least_depth": 100.0, "per_frames": 3, "steps": 5, "refresh": 9}  # these bind
 LIMITS |= {"extra_losses": {"loss": 1.0}, "match_weights": "rule", "encoding": "encoding", "network": "network"}
 LIMITS |= {"plugin_options": {"loss": {"power": 2}}}
+SUBJECT = Subject(np.broadcast_to(np.arange(8) == 3, (8, 1, 8)))
 PLUGINS = {
     "loss": lambda batch: batch.predicted.square(),
     "rule": lambda batch: batch.xy_i[:, 0],
@@ -116,7 +118,7 @@ def outcomes(preset):
     if getattr(preset.model, "prior_scale", None):  # a fit applies it to the stored depth, before it prepares
         prior = prior[0] * np.float32(_prior_scale(preset, depth_path=None)), prior[1]
     with passing(PLUGINS):
-        trainer = prepare(data, preset, "cpu", 0, frames, prior if preset.depth_prior else None)
+        trainer = prepare(data, preset, "cpu", 0, frames, prior if preset.depth_prior else None, SUBJECT)
     if hasattr(trainer, "_begins"):  # so few steps would leave none for the last phase
         trainer._begins[1:3] = 1, 2
         trainer.surface.values[::2] += 2  # some rays leave the box, so that its loss counts

@@ -7,7 +7,7 @@ import pytest
 
 from everypoint.base.artifacts.matches import CYCLE, OCCLUDED, load_matches, save_matches
 from everypoint.config.matches import MatchOptions
-from everypoint.correspondences.filter.table import build_matches
+from everypoint.correspondences.filter.table import SubjectShare, build_matches
 from everypoint.correspondences.filter.video import MatchVideo
 from tests.unit.correspondences.filter.worlds import (
     MemoryStore,
@@ -79,6 +79,22 @@ def test_every_row_is_a_valid_pixel_with_its_flow_and_flag():
         assert report["pairs"][p]["vetoed"] == expected["vetoed"].sum()
         seen += expected["occluded"].sum()
     assert seen > 5
+
+
+@pytest.mark.parametrize(("limit", "own", "rest"), [(100, 50, 50), (300, 96, 204), (10**6, 96, 672)])
+def test_a_thinned_table_gives_the_subject_its_share_but_repeats_no_pixel(limit, own, rest):
+    """The subject has 96 of the 768 pixels, in frame 1 only."""
+    masks = np.array([[np.zeros(8, bool)], [np.arange(8) == 2]])
+    video = MatchVideo(
+        MemoryStore(dict.fromkeys([(0, 1), (1, 0)], constant(SIZE, (0, 0)))), None, MatchOptions(per_pair=limit)
+    )
+    matches, plain = (build_matches(video, 0, subject=of)[0] for of in (SubjectShare(masks, 0.5), None))
+    first = matches.rows_pair == 0
+    assert np.array_equal(matches.fixed_i[first], plain.fixed_i[first])
+    xy = matches.xy_i[~first]
+    on_subject = xy[:, 0] // 4 == 2
+    assert (on_subject.sum(), (~on_subject).sum()) == pytest.approx((own, rest), abs=10)
+    assert len(np.unique(xy, axis=0)) == len(xy)
 
 
 def test_an_occluded_row_is_flagged_and_goes_where_its_surface_is(tmp_path):

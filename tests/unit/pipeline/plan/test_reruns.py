@@ -67,12 +67,22 @@ MODEL = {"matches", "optimize", "pseudo_depth", "tracks", "overlay"}
         ("cadex", {"sparse": {"mutual": {"gap": 5}}}, {"sparse", *MODEL}),
         ("cadex", {"sparse": {"mutual": {"features": {"model": "dinov2-vitb14"}}}}, {"features", "sparse", *MODEL}),
         ("omnimotion-depth", {"depth": {"kind": "constant"}}, {"depth", *MODEL} - {"matches"}),
+        ("omnimotion", {"optimize": {"subject_share": 0.5}}, MODEL),
+        ("cadex-fast", {"optimize": {"subject_share": 0.3}}, MODEL - {"matches"}),
         ("cadex-fast", {"refine": True}, {"tracks", "overlay"}),
     ],
     ids=lambda part: "+".join(sorted(part)) if isinstance(part, set) else str(part),
 )  # fmt: skip
 def test_a_key_runs_the_stages_that_depend_on_it(preset, changes, stages):
     assert reruns(preset, changes) == stages
+
+
+@pytest.mark.parametrize(("share", "stages"), [(0, set()), (0.5, {"matches", "optimize"})])
+def test_a_mask_beside_the_video_counts_only_for_a_fit_that_favours_the_subject(share, stages, tmp_path):
+    config = {"methods": ["omnimotion"], "overrides": {"omnimotion": {"optimize": {"subject_share": share}}}}
+    before = keys_of(make_plan(config, "c"))
+    (tmp_path / "videos" / "a.mask.png").touch()
+    assert {stage for stage, _ in keys_of(make_plan(config, "c")) - before} & {"flow", "matches", "optimize"} == stages
 
 
 # If one changes, users' models are fitted again. Change it only with a correction of these models.
