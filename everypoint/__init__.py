@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from everypoint.data.video.sources.listed_clip import ListedClip
     from everypoint.dataset.dataset import Dataset, open_dataset
     from everypoint.fitted import Model, fit, load_model
+    from everypoint.matches import MatchedPoints, Matches, Outcomes, load_matches
     from everypoint.motion.training.plugin_batch import TrainingBatch, TrainingRays
     from everypoint.motion.training.video import TrainingVideo
     from everypoint.pipeline.plan.lists.selection import list_clips
@@ -45,8 +46,11 @@ __all__ = [
     "Dense",
     "Geometry",
     "ListedClip",
+    "MatchedPoints",
+    "Matches",
     "Model",
     "Objects",
+    "Outcomes",
     "Positions",
     "Propagated",
     "Stream",
@@ -58,6 +62,7 @@ __all__ = [
     "list_clips",
     "load_dense",
     "load_geometry",
+    "load_matches",
     "load_model",
     "load_tracks",
     "open_clip",
@@ -70,7 +75,10 @@ _MODULES = {  # of the names that api.py does not load
     "Corrections": "base.artifacts.points",
     "Dataset": "dataset.dataset",
     "ListedClip": "data.video.sources.listed_clip",
+    "MatchedPoints": "matches",
+    "Matches": "matches",
     "Model": "fitted",
+    "Outcomes": "matches",
     "Objects": "applications.segmentation.objects",
     "Propagated": "applications.propagate.result",
     "TrainingBatch": "motion.training.plugin_batch",
@@ -80,6 +88,7 @@ _MODULES = {  # of the names that api.py does not load
     "Stream": "stream",
     "fit": "fitted",
     "list_clips": "pipeline.plan.lists.selection",
+    "load_matches": "matches",
     "load_model": "fitted",
     "open_dataset": "dataset.dataset",
 }

@@ -1,5 +1,6 @@
 """What people make of tracks. It imports the folders from ``config`` to ``motion``.
 
+inspection/       what a fit has learned from, for one pair of frames
 measure/          speeds, distances and angles
 reconstruction/   cameras, and the depth of the static scene
 exports/          files for other programs

@@ -25,7 +25,7 @@ ORDERS = {
         "dataset",
         "pipeline",
         "api pips_training stream",
-        "fitted",
+        "fitted matches",
         "interfaces",
         "__main__",
     ),
@@ -78,12 +78,12 @@ ORDERS = {
         "cadex fit inference.tracker omnimotion",  # the tracker opens stored models
         "imported on_tracks planes",
     ),
-    "everypoint.applications": ("measure", "reconstruction", "exports report", "segmentation", "propagate"),
+    "everypoint.applications": ("inspection measure", "reconstruction", "exports report", "segmentation", "propagate"),
     "everypoint.pipeline": ("jobs", "clip", "stages", "plan", "shards"),
     "everypoint.interfaces": ("commands napari_plugin viewer",),
 }
 # The packages from which everypoint/__init__.py offers names.
-OFFERED = ("api", "applications", "base", "data", "dataset", "fitted", "motion", "pipeline", "stream")
+OFFERED = ("api", "applications", "base", "data", "dataset", "fitted", "matches", "motion", "pipeline", "stream")
 
 
 def module_of(path: str) -> str:

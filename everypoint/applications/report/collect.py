@@ -77,6 +77,7 @@ def _video(folder: Path, made: Sequence[Result], presets: Mapping[str, Any], sou
         objects=objects,
         geometry=geometry,
         annotations=truth,
+        folder=folder,
     )
 
 

@@ -108,6 +108,7 @@ class VideoReport:
     objects: Path | None = None  # the video with their masks
     geometry: Path | None = None  # geometry.npz
     annotations: Path | None = None  # annotations.npz, if it has ground truth
+    folder: Path | None = None  # of its results
 
     def scores(self, preset: str, mode: str) -> Mapping[str, Any]:
         """The scores of a preset in a query mode; empty if it was not measured, or no metric has a value."""

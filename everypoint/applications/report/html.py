@@ -29,6 +29,7 @@ from everypoint.applications.report.player import Player, plan_players
 from everypoint.applications.report.published import dataset_tables
 from everypoint.applications.report.scene import GEOMETRY_FILES
 from everypoint.applications.report.scores import BY_THRESHOLD, Means, means_of, metrics_of, over_seeds
+from everypoint.applications.report.supervision import plan_sections
 from everypoint.applications.report.table import metrics_csv
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.runs.result import SCORES_FILE
@@ -125,7 +126,8 @@ def page_context(
     slots = {name: slot for slot, method in enumerate(runs) for name in (method, *runs[method])}
     headline = means_of(over_seeds(comparisons[0].videos, runs)) if comparisons else means  # as in the table
     damaged: dict[str, list[str]] = {}
-    players = plan_players([_first_runs(video, groups) for video in videos], options.max_video_mb, damaged)
+    first_runs = [_first_runs(video, groups) for video in videos]
+    players, sections = plan_players(first_runs, options.max_video_mb, damaged), plan_sections(first_runs)
     videos = [replace(video, warnings=[*video.warnings, *damaged[video.name]]) for video in videos]
     style, *scripts = (
         Markup((TEMPLATES / name).read_text("utf-8")) for name in ("report.css", "player.js", "scene.js", "report.js")
@@ -152,6 +154,7 @@ def page_context(
         "videos": [
             _video(k, video, players.get(video.name), page, means)
             | {"cells": tables.video_cells(averaged[k], presets, means), "charts": _charts(video, runs, slots)}
+            | {"supervision": sections[video.name]}
             for k, video in enumerate(videos)
         ],
         "opened": _opened(videos, scored=bool(means)),

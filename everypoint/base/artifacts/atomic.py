@@ -9,12 +9,14 @@ import contextlib
 import errno
 import io
 import json
+import math
 import mmap
 import os
 import re
 import secrets
 import shutil
 import socket
+import struct
 import time
 import tokenize
 import zipfile
@@ -34,6 +36,8 @@ LONG_PATHS = "choose a shorter folder, or enable long paths in Windows (LongPath
 _TEMPORARY = re.compile(r"\..+\.\d+\.[0-9a-f]{8}\.tmp(\.[^.]+)?")
 
 # The errors that numpy raises for damaged npz and npy files. We flipped and cut bytes at every position to find them.
+MIN_MAPPED_BYTES = 2**16  # smaller arrays of an npz are read at once
+_ZIP_HEADER = struct.Struct("<26xHH")  # of a member of a zip file; it ends with the lengths of two further fields
 _DAMAGED = (
     OSError,
     ValueError,
@@ -288,6 +292,27 @@ def npz_shapes(path: str | os.PathLike[str]) -> dict[str, tuple[int, ...]]:
     """The shapes of the arrays of an npz, without reading the values; raises as :func:`load_npz` does."""
     with _readable(path), _opened_npz(path) as file:
         return {name: _header(file, name)[0] for name in file.files}
+
+
+@retried
+def map_npz(path: str | os.PathLike[str]) -> dict[str, np.ndarray]:
+    """The arrays of an npz, of which large ones are memory-mapped read-only; raises as :func:`load_npz` does.
+
+    Compressed arrays cannot be mapped, and are read whole. The checksums of mapped ones are not verified.
+    """
+    with _readable(path), _opened_npz(path) as file, open(path, "rb", opener=system.shared) as raw:
+        return {name: _mapped_member(file, name, raw) for name in file.files}
+
+
+def _mapped_member(file: np.lib.npyio.NpzFile, name: str, raw: BinaryIO) -> np.ndarray:
+    member, (shape, is_fortran, dtype) = file.zip.getinfo(f"{name}.npy"), _header(file, name)
+    if member.compress_type != zipfile.ZIP_STORED or member.file_size < MIN_MAPPED_BYTES or dtype.hasobject:
+        return file[name]
+    raw.seek(member.header_offset)
+    name_and_extra_bytes = sum(_ZIP_HEADER.unpack(raw.read(_ZIP_HEADER.size)))
+    end = raw.tell() + name_and_extra_bytes + member.file_size
+    start = end - math.prod(shape) * dtype.itemsize  # the values follow the header of the npy
+    return np.memmap(raw, dtype, "r", start, shape, "F" if is_fortran else "C")
 
 
 def _opened_npz(path: str | os.PathLike[str]) -> np.lib.npyio.NpzFile:

@@ -108,20 +108,21 @@ class FlowPartWriter:
 class FlowStore:
     """Read the flows of one video from all its parts, one memory-mapped pair at a time.
 
-    File sizes are checked at once, and the hash of a file when it is first read.
+    File sizes are checked at once, and the hash of a file when it is first read, unless ``verify`` is false.
 
     Raises:
         ArtifactError: if a part is missing or damaged, or belongs to a video of another size.
     """
 
-    def __init__(self, folders: Sequence[str | os.PathLike[str]]) -> None:
+    def __init__(self, folders: Sequence[str | os.PathLike[str]], *, verify: bool = True) -> None:
         self._where: dict[tuple[int, int], tuple[Path, int]] = {}  # pair of frames -> file and row
         self._targets: dict[int, list[int]] = {}
         self._unchecked: dict[Path, str] = {}  # file -> sha256 of the manifest
         self.size: tuple[int, int] = (0, 0)
         for folder in map(Path, folders):
             items = check_folder(folder)["items"]
-            self._unchecked |= {folder / name: item["sha256"] for name, item in items.items()}
+            if verify:
+                self._unchecked |= {folder / name: item["sha256"] for name, item in items.items()}
             self._check(folder / "pairs.json")
             pairs = atomic.read_json(folder / "pairs.json")
             if self.size not in ((0, 0), tuple(pairs["size"])):

@@ -13,6 +13,7 @@ from everypoint.base.artifacts.video import VideoMeta
 from everypoint.errors import ArtifactError
 
 SCHEMA_VERSION = 1
+TRACK_MASKS = "tracks{}"  # in masks.npz of the stage filter: where the tracks of each source have passed it
 Labels = Callable[[range], np.ndarray]  # the label images uint8 [n, h, w] of the objects in some frames
 
 

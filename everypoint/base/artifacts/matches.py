@@ -121,9 +121,12 @@ def holds_matches(path: Path) -> bool:
         return False
 
 
-def load_matches(path: str | os.PathLike[str]) -> Matches:
-    """Read a matches table; raises :class:`ArtifactError` if it is missing or damaged."""
-    data = atomic.load_npz(path)
+def load_matches(path: str | os.PathLike[str], *, mmap: bool = False) -> Matches:
+    """Read a matches table; raises :class:`ArtifactError` if it is missing or damaged.
+
+    With ``mmap`` its rows stay on disk until they are used, and their checksums are not verified.
+    """
+    data = atomic.map_npz(path) if mmap else atomic.load_npz(path)
     missing = [name for name in (*_ARRAYS, "size", "frames") if name not in data]
     if missing:
         raise ArtifactError(f"{path} is not a matches table", f"{', '.join(missing)} are missing")

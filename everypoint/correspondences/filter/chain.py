@@ -24,26 +24,35 @@ WHOLE = 1 - 1e-4  # lower bound for a bilinear mask value whose pixels are all 1
 
 
 class ChainedPair(NamedTuple):
-    """The chained correspondences of all pixels of frame i in frame j."""
+    """The chained correspondences of N pixels of frame i in frame j."""
 
-    flow: Tensor  # float32 [H * W, 2], the direct flow if reliable, else the chained one
-    cycle: Tensor  # bool [H * W], reliable and visible in both frames
-    occluded: Tensor  # bool [H * W], reliable although hidden in frame j
-    vetoed: Tensor  # bool [H * W], direct flows that were consistent but failed the appearance check
-    direct: Tensor  # bool [H * W], the flow is the direct one
+    flow: Tensor  # float32 [N, 2], the direct flow if reliable, else the chained one
+    cycle: Tensor  # bool [N], reliable and visible in both frames
+    occluded: Tensor  # bool [N], reliable although hidden in frame j
+    vetoed: Tensor  # bool [N], direct flows that were consistent but failed the appearance check
+    direct: Tensor  # bool [N], the flow is the direct one
 
 
-def chained_pairs(video: MatchVideo, i: int, targets: Sequence[int]) -> Iterator[tuple[int, ChainedPair]]:
-    """Yield (j, pair) for all ``targets`` j: first forward in time from frame i, then backward."""
+def chained_pairs(
+    video: MatchVideo, i: int, targets: Sequence[int], chosen: Tensor | None = None
+) -> Iterator[tuple[int, ChainedPair]]:
+    """Yield (j, pair) for all ``targets`` j: first forward in time from frame i, then backward.
+
+    ``chosen`` are the flat indices [N] of the pixels to follow; None for all.
+    """
     for direction in (1, -1):
         wanted = {j for j in targets if (j - i) * direction > 0}
         if wanted:
-            yield from _walk(video, i, direction, wanted)
+            yield from _walk(video, i, direction, wanted, chosen)
 
 
-def _walk(video: MatchVideo, i: int, direction: int, wanted: set[int]) -> Iterator[tuple[int, ChainedPair]]:
+def _walk(
+    video: MatchVideo, i: int, direction: int, wanted: set[int], chosen: Tensor | None
+) -> Iterator[tuple[int, ChainedPair]]:
     image, last = video.image(i).reshape(3, -1).T, max(wanted, key=lambda j: (j - i) * direction)
     pixels = video.pixels
+    if chosen is not None:
+        image, pixels = image[chosen], pixels[chosen]
     flow = torch.zeros_like(pixels)
     ok = torch.ones(len(flow), dtype=torch.bool, device=flow.device)
     for j in range(i + direction, last + direction, direction):
@@ -51,7 +60,7 @@ def _walk(video: MatchVideo, i: int, direction: int, wanted: set[int]) -> Iterat
         none = torch.zeros_like(ok)
         cycle = occluded = vetoed = none
         if video.store.has(i, j) and video.store.has(j, i):
-            classes = video.classes(i, j)
+            classes = video.classes(i, j, chosen)
             cycle, occluded, vetoed = classes.cycle, classes.occluded, classes.vetoed
             flow = torch.where((cycle | occluded)[:, None], classes.target - pixels, flow)
         target = pixels + flow

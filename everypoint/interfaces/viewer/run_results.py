@@ -28,6 +28,7 @@ from everypoint.interfaces.viewer.document.items import Marked
 from everypoint.interfaces.viewer.expected import expected_files
 from everypoint.interfaces.viewer.snapshot import Snapshot
 from everypoint.interfaces.viewer.stored_meta import TRACKS
+from everypoint.interfaces.viewer.supervision import SupervisionViews
 from everypoint.interfaces.viewer.videos import Video
 from everypoint.pipeline.clip.runs import META
 
@@ -57,6 +58,7 @@ class RunResults:
         self.meta = meta
         self._snapshot = snapshot
         self._unusable: set[Path] = set()  # files that are missing or damaged
+        self.supervision = SupervisionViews(self._file(), meta)
 
     @functools.cached_property
     def presets(self) -> dict[str, Path]:

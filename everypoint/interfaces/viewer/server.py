@@ -40,6 +40,7 @@ from everypoint.data.video.paths import shown
 from everypoint.errors import EverypointError, InputError
 from everypoint.interfaces.viewer.beside import opened_data
 from everypoint.interfaces.viewer.editing import ROUTES, Asked
+from everypoint.interfaces.viewer.frames import picture_of
 from everypoint.interfaces.viewer.open_videos import OpenVideos
 from everypoint.interfaces.viewer.opened import Opened
 from everypoint.interfaces.viewer.python_code import shown_as_python
@@ -95,6 +96,7 @@ def make_server(
         Route(one + "/originals/{t:int}.{suffix}", functools.partial(pages.frame, original=True)),
         Route(one + "/results/{preset}", pages.results),
         Route(one + "/results/{preset}/depth/{t:int}.png", pages.depth),
+        Route(one + "/results/{preset}/supervision/{frame:int}/{t:int}", pages.supervision),
         Route(one + "/truth", pages.truth),
         Route(one + "/mask/{t:int}", pages.masked),
         *(Route(one + path, pages.answering(answer), methods=[method]) for method, path, answer in ROUTES),
@@ -190,6 +192,13 @@ class Pages:
         """The pseudo-depth that the model of a preset gives a frame."""
         video, preset, t = self._video(request), request.path_params["preset"], request.path_params["t"]
         return Response(video.depth(preset, t), media_type="image/png", headers=KEEP)
+
+    def supervision(self, request: Request) -> Response:
+        """What the model of a preset has learned from between two frames."""
+        video, preset, numbers = self._video(request), request.path_params["preset"], request.path_params
+        video.run.model(preset)  # refuses a preset without a model, and one whose model a run has replaced
+        frame = functools.partial(picture_of, video.frames)
+        return JSONResponse(video.run.supervision.data(preset, numbers["frame"], numbers["t"], frame))
 
     def truth(self, request: Request) -> Response:
         """The annotated tracks, or null."""

@@ -7,6 +7,7 @@ from typing import Any
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.flows import FlowStore
+from everypoint.base.artifacts.long_tracks import TRACK_MASKS
 from everypoint.base.artifacts.video import load_meta
 from everypoint.config.effects import THRESHOLDS
 from everypoint.config.matches import MatchOptions
@@ -16,7 +17,7 @@ from everypoint.pipeline.jobs.device import prepare
 from everypoint.pipeline.stages.framework.declaration import Role, Stage
 
 VERSION = 1
-FLOWS, TRACKS = "flows", "tracks{}"  # the arrays of masks.npz; there is one of tracks per source
+FLOWS, TRACKS = "flows", TRACK_MASKS  # the arrays of masks.npz; there is one of tracks per source
 
 logger = logging.getLogger(__name__)
 

@@ -15,7 +15,7 @@ from everypoint.base.artifacts.runs.result import Result
 from everypoint.config.sections import ReportOptions
 from everypoint.data.video.sources.discover import Entry
 
-VERSION = 10
+VERSION = 11
 
 
 def write(

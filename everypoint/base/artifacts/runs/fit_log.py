@@ -132,5 +132,6 @@ def _missed(last: Mapping[str, Any]) -> str:
         return ""
     return (
         f"the fit has missed what moves: held-out points that move {motion:.1f} px against the camera are "
-        f"{moving:.1f} px off, and still ones {still:.1f} px. Use quick for the moving points"
+        f"{moving:.1f} px off, and still ones {still:.1f} px. To see why, open Supervision in the report or in "
+        "everypoint view. Or use quick for the moving points"
     )

@@ -9,6 +9,7 @@ import { Paint } from "./paint.js";
 import { after } from "./player.js";
 import { inGrid } from "./points.js";
 import { Rows } from "./rows.js";
+import { Supervision } from "./supervision.js";
 import { Tasks } from "./tasks.js";
 import { Timeline } from "./timeline.js";
 import { Tools } from "./tools.js";
@@ -175,6 +176,7 @@ const app = {
       actions.labelling.draw();
       actions.exports.explain();
       tools.draw();
+      supervision.draw();
       app.objects.draw();
       app.paint.draw();
     });
@@ -316,6 +318,7 @@ const timeline = new Timeline(app);
 const actions = new Actions(app, choice);
 const curves = new Curves($("curves"), app);
 const tools = new Tools(app, actions);
+const supervision = new Supervision(app);
 app.differences = new Differences(app);
 app.objects = new Objects(app, actions);
 app.paint = new Paint(app, actions);
@@ -328,5 +331,5 @@ const videos = new Videos(app, () => {
 });
 Object.assign(app, { choose: actions.choose, click: actions.click, grid: actions.grid, drag: actions.labelling.put, fill: actions.fill, showPresets: (names) => videos.compare(names) });
 
-actions.listen({ renew: app.renew, ...tools.buttons, ...app.objects.buttons, ...app.paint.buttons });
+actions.listen({ renew: app.renew, supervision: supervision.open, ...tools.buttons, ...app.objects.buttons, ...app.paint.buttons });
 videos.list().catch(app.failed);
