@@ -19,3 +19,4 @@ def program() -> None:
     model = everypoint.fit("clip.mp4", preset="cadex-fast")
     assert_type(model.track([(0, 30, 20)]), everypoint.Tracks)
     assert_type(everypoint.load_model("model.pt"), everypoint.Model)
+    assert_type(everypoint.load_matches("results/clip", "cadex").pair(0, 8), everypoint.MatchedPoints)

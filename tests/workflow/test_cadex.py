@@ -5,6 +5,7 @@ import json
 import numpy as np
 import pytest
 
+import everypoint
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.matches import LONG_RANGE, load_matches
 from everypoint.base.artifacts.stored_tracks import load_tracks
@@ -116,6 +117,16 @@ def test_long_range_matches_and_the_depth_mask_are_in_the_table(workflow):
     assert sorted(bool((table.flags & LONG_RANGE).any()) for table in tables) == [False, True]
     kept = [json.loads(path.read_text()) for path in (workflow.results / "scene/matches").glob("*/filter.json")]
     assert all(0.5 < one["depth_kept"] <= 1 for one in kept)
+
+
+def test_the_keys_lead_from_a_model_to_all_its_supervision(workflow):
+    matches = everypoint.load_matches(workflow.results / "scene", "cadex")
+    found = [matches.outcomes(0, j) for j in range(1, FRAMES)]
+    assert all((pair.pixels == "kept").mean() > 0.5 for pair in found)
+    assert any("sparse" in pair.outcome for pair in found)
+    page = (workflow.results / "report.html").read_text("utf-8")
+    assert "thinned out of the table" in page
+    assert "cannot be shown" not in page
 
 
 def test_another_prior_trains_again(workflow):

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+import everypoint
 from docs.images import rules
 from everypoint.base.artifacts import atomic
 from everypoint.config.reading.checking import deep_merge
@@ -90,6 +91,7 @@ def test_the_first_run_writes_a_scored_report_with_both_checks(project):
     page = (project / "results/report.html").read_text("utf-8")
     assert "Rejected by the cycle check" in page
     assert "Rejected by the appearance check" in page
+    assert "the filter on its flow" in page
     for name in re.findall(r"(?m)^\| `(.*?)`", (ROOT / "docs" / PAGE).read_text("utf-8")):
         assert list(project.glob("results/" + name.replace("VIDEO", "clip").replace("METHOD", "*"))), name
 
@@ -175,6 +177,7 @@ def test_the_chain_of_cotracker_has_the_same_filter(tmp_path, monkeypatch):
     first = typed(tmp_path, ["everypoint init --chain cotracker", "snakemake"], overrides={"omnimotion-cotracker": own})
     assert {"source_tracks", "features", "filter", "long_tracks", "optimize", "evaluate"} <= set(first.rules)
     assert "Rejected by the cycle check" in (tmp_path / "results/report.html").read_text("utf-8")
+    assert not everypoint.load_matches(tmp_path / "results/clip").outcomes(0, 3).notes
     thresholds = {"sparse": {"cotracker": {"cycle_threshold": 2}, "appearance_threshold": 0.6}}
     configure(tmp_path, {"overrides": {"omnimotion-cotracker": thresholds}})
     again = set(typed(tmp_path, ["snakemake -n"]).rules)

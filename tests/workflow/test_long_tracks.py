@@ -31,7 +31,9 @@ def test_one_set_of_tracks_teaches_all_and_a_second_run_does_nothing(workflow):
         assert scores["average_pts_within_thresh"] > 0.5  # points that stand still reach a third
         pictures = np.load(workflow.results / "scene" / "pseudo_depth" / name / "pseudo_depth.npy")
         assert pictures.shape == (6, 171, 256)  # the most that a picture gets, since the fit enlarges the frames
-    assert "Pseudo-depth of scene" in (workflow.results / "report.html").read_text()
+    page = (workflow.results / "report.html").read_text()
+    assert "Pseudo-depth of scene" in page
+    assert page.count("these flows were checked during chaining") == page.count("median error is") >= 2 * len(METHODS)
 
 
 def test_python_gives_the_same_tracks(workflow):

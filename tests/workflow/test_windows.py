@@ -52,6 +52,14 @@ def test_python_gives_the_same_model_and_tracks(workflow, tmp_path):
         assert np.array_equal(model.track(stored.queries).xy, stored.xy)
 
 
+def test_the_supervision_of_a_pair_is_that_of_its_window(workflow):
+    matches = everypoint.load_matches(workflow.results / "clip")
+    _, *ends = everypoint.load_model(workflow.model).network.window(1).long_tracks.shown(3, 6)
+    assert len(matches.pair(9, 12).xy_i) == len(ends[0]) > 0
+    assert len(matches.pair(2, 12).xy_i) == 0
+    assert "temporal windows keep no flows" in (workflow.results / "report.html").read_text()
+
+
 def test_the_viewer_answers_clicks_and_shows_depth(workflow):
     server = make_server(find_videos(workflow.results), "t", open_video=open_here)
     client = TestClient(server, "http://localhost/t/videos/")

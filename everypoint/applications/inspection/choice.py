@@ -3,10 +3,11 @@
 import numpy as np
 
 from everypoint.applications.inspection.supervision import Supervision
+from everypoint.errors import EverypointError
 
 LONG_GAPS, SEARCHED_GAPS = (16, 8, 4, 2), (8, 4, 2)  # in frames, by preference; the filter checks powers of two
 CANDIDATES = 8  # pairs among which the largest error is searched
-SEARCH_SHARE = 1 / CANDIDATES  # of a picture's points, so that the search costs as much as one picture
+SEARCH_SHARE = 1 / 16  # of the points that a model can map in a second, for each of these pairs
 
 Pair = tuple[int, int]
 
@@ -20,7 +21,10 @@ def chosen_pairs(supervision: Supervision) -> dict[Pair, str]:
     chosen.setdefault(_middle(_with_gap(pairs, LONG_GAPS)), "a longer gap")
     candidates = _with_gap(pairs, SEARCHED_GAPS)
     spread = np.unique(np.linspace(0, len(candidates) - 1, CANDIDATES).round().astype(int))
-    missed = {(i, j): _moving_error(supervision, i, j) for i, j in candidates[spread].tolist()}
+    try:
+        missed = {(i, j): _moving_error(supervision, i, j) for i, j in candidates[spread].tolist()}
+    except EverypointError:  # the model cannot be loaded, which the pictures of the other pairs explain
+        return chosen
     if missed[worst := max(missed, key=missed.__getitem__)] > 0:
         chosen[worst] = f"the largest error of moving points among {len(missed)} pairs with this gap"
     return chosen

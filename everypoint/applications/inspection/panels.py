@@ -1,6 +1,7 @@
 """Draws the supervision of a pair of frames. Titles and legends stay text, which each page lays out by itself."""
 
 import base64
+import itertools
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
@@ -44,7 +45,7 @@ ERROR_BOUNDS_PX = (2, 4, 8, 16)  # between these colours, in a frame of REFERENC
 REFERENCE_SIDE = 854
 MAX_LINES = 150  # more would hide the frame
 SUBPIXEL_BITS = 4
-JPEG_QUALITY = 80
+JPEG_QUALITY = 70
 
 
 class LegendEntry(NamedTuple):
@@ -123,7 +124,7 @@ def points_panel(title: str, canvas: Canvas, found: Outcomes, labels: Mapping[Ou
         canvas.tint(np.isin(found.pixels, PASSED), THINNED, 0.4)
     for outcome, colour in COLOURS.items():
         if len(xy := found.xy[found.outcome == outcome]):
-            canvas.dots(xy, colour, len(xy) if outcome == Outcome.SPARSE else len(found.xy))
+            canvas.dots(xy, colour, len(found.xy))
             legend.append(_entry(colour, labels[outcome], f"{len(xy):,}"))
     if found.thinned:
         legend.append(_entry(THINNED, "thinned out of the table", f"{found.thinned:,}"))
@@ -133,7 +134,8 @@ def points_panel(title: str, canvas: Canvas, found: Outcomes, labels: Mapping[Ou
 def error_panel(title: str, canvas: Canvas, errors: ModelErrors, size: tuple[int, int]) -> Panel:
     """The correspondences in their first frame, coloured by the model's error. ``size`` is the original (H, W)."""
     bounds, legend = _error_bounds(size), []
-    labels = [*(f"below {bound:g} px" for bound in bounds), f"{bounds[-1]:g} px or more"]
+    labels = [f"{low:g} to {high:g} px" for low, high in itertools.pairwise([0, *bounds])]
+    labels.append(f"{bounds[-1]:g} px or more")
     classes = np.digitize(errors.error, bounds)
     for number, (colour, label) in enumerate(zip(ERROR_COLOURS, labels, strict=True)):
         canvas.dots(xy := errors.xy_i[classes == number], colour, len(classes))

@@ -80,8 +80,11 @@ class Supervision:
         count = max(2, round(share * point_budget(model)))
         return model_errors(model, kept, (i - start, j - start), self.meta.original_size, count)
 
-    def view(self, i: int, j: int, frame: FrameReader, side: int) -> PairView:
-        """Draw a pair, with ``side`` px along the longer side of each panel. Titles count frames in the source."""
+    def view(self, i: int, j: int, frame: FrameReader, side: int, share: float = 1.0) -> PairView:
+        """Draw a pair, with ``side`` px along the longer side of each panel. Titles count frames in the source.
+
+        ``share`` is that of :meth:`errors`.
+        """
         source, meta = self.source, self.meta
         found, first, second = source.outcomes(i, j), *(f"Frame {meta.start + meta.stride * t}" for t in (i, j))
         canvas = functools.partial(panels.Canvas, frame(i), meta, side)
@@ -93,14 +96,14 @@ class Supervision:
         if not len((kept := source.kept(i, j)).xy_i):
             return PairView(drawn, [f"No {source.noun} join these frames.", *notes])
         try:
-            errors = self.errors(i, j)
+            errors = self.errors(i, j, share)
         except EverypointError as error:
             return PairView(drawn, [f"The model's errors cannot be shown: {error.what}.", *notes])
         if errors is None:
             return PairView(drawn, ["There is no fitted model to compare them with.", *notes])
         target, size = panels.Canvas(frame(j), meta, side), meta.original_size
         drawn.append(panels.error_panel(f"{first}: the model's error", canvas(), errors, size))
-        drawn.append(panels.target_panel(f"{second}: where they end", target, errors, size))
+        drawn.append(panels.target_panel(f"{second}: where the {source.noun} end", target, errors, size))
         unfinished = [] if self._files.fit else ["The fit is unfinished, so the model is its last checkpoint."]
         return PairView(drawn, [_summary(errors, kept, source.noun), *unfinished, *notes])
 
@@ -135,5 +138,5 @@ def _summary(errors: ModelErrors, kept: MatchedPoints, noun: str) -> str:
         f"camera. The model's median error is {' and '.join(medians)}."
     )
     if len(errors.xy_i) < len(kept.xy_i):
-        text += f" It was queried at {len(errors.xy_i):,} of them, which favour the moving ones."
+        text += f" The errors are those of a sample of {len(errors.xy_i):,}, which favours moving ones."
     return text

@@ -11,8 +11,9 @@ from everypoint.applications.report.player import frames_of
 from everypoint.base.artifacts.runs.fit_log import missed_motion
 from everypoint.errors import EverypointError
 
-MAX_FITS = 12  # each takes about a second and half a megabyte, whenever the report is written
+MAX_FITS = 12  # each takes a few seconds at most and about half a megabyte, whenever the report is written
 SIDE = 420  # px along the longer side of a panel
+POINTS_SHARE = 0.25  # of the points at which the viewer queries a model
 
 logger = logging.getLogger(__name__)
 
@@ -56,7 +57,8 @@ class Section(NamedTuple):
         supervision = Supervision(FitFiles.of(folder, self.preset), meta)
         for (i, j), reason in chosen_pairs(supervision).items():
             first, second = (meta.start + meta.stride * t for t in (i, j))
-            yield {"heading": f"Frames {first} to {second}: {reason}"} | supervision.view(i, j, frame, SIDE)._asdict()
+            panels, notes = supervision.view(i, j, frame, SIDE, POINTS_SHARE)
+            yield {"heading": f"Frames {first} to {second}: {reason}", "panels": panels, "notes": notes}
 
 
 def plan_sections(videos: Sequence[VideoReport]) -> dict[str, list[Section]]:

@@ -365,3 +365,13 @@ def test_sweep_removes_only_old_temporary_files_of_ours(tmp_path):
 
 def test_sweep_of_a_folder_that_is_not_there_is_no_error(tmp_path):
     atomic.sweep_stale(tmp_path / "absent")
+
+
+@pytest.mark.parametrize("compressed", [False, True])
+def test_large_arrays_of_an_npz_are_mapped_unless_it_is_compressed(tmp_path, compressed):
+    large = np.arange(60_000, dtype=np.uint16).reshape(-1, 3)
+    arrays = {"number": np.array(3), "rows": large, "empty": large[:0], "columns": np.asfortranarray(large + 1)}
+    atomic.save_npz(tmp_path / "a.npz", compressed=compressed, **arrays)
+    found = atomic.map_npz(tmp_path / "a.npz")
+    np.testing.assert_equal(found, arrays)
+    assert isinstance(found["rows"], np.memmap) != compressed
