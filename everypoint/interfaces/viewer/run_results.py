@@ -28,7 +28,7 @@ from everypoint.interfaces.viewer.document.items import Marked
 from everypoint.interfaces.viewer.expected import expected_files
 from everypoint.interfaces.viewer.snapshot import Snapshot
 from everypoint.interfaces.viewer.stored_meta import TRACKS
-from everypoint.interfaces.viewer.supervision import SupervisionViews
+from everypoint.interfaces.viewer.tools.supervision import SupervisionViews
 from everypoint.interfaces.viewer.videos import Video
 from everypoint.pipeline.clip.runs import META
 

@@ -176,7 +176,6 @@ const app = {
       actions.labelling.draw();
       actions.exports.explain();
       tools.draw();
-      supervision.draw();
       app.objects.draw();
       app.paint.draw();
     });
@@ -202,6 +201,7 @@ const app = {
     app.undrawn = new Set([...app.replaced, ...(app.gridShown ? [] : automatic.filter((id) => !app.marked.has(id)))]);
     Object.assign($("grid"), { hidden: !automatic.length, ariaPressed: String(app.gridShown) });
     app.differences.update();
+    supervision.update();
     for (const part of app.listed) part.update();
     rows.update();
     for (const button of $("tools").children) button.ariaPressed = String(button.id === app.tool);

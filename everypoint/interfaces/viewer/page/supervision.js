@@ -75,7 +75,7 @@ export class Supervision {
     $("supervision-panels").replaceChildren(...panels.map(figure));
   }
 
-  draw() {
+  update() {
     $("supervision").hidden = !this.app.about.models?.length;
   }
 }
