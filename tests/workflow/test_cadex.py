@@ -13,6 +13,7 @@ from everypoint.data.scenes.presets import preset
 from everypoint.data.scenes.scene import surface_at
 from tests.unit.correspondences.flow.weights import formula_weights
 from tests.workflow.conftest import LENGTH, SIZE, add_scene, truth_of
+from tests.workflow.zygote import RENDERS
 
 METHODS = ["cadex", "cadex-nomatch"]
 FRAMES, STEPS = 6, 60
@@ -64,7 +65,8 @@ def workflow(workspace, tmp_path_factory):
     add_scene(folder.videos, "scene", frames=FRAMES)
     for t in range(FRAMES):
         atomic.save_npy(folder.folder / "depths" / "scene" / f"{t:03d}.npy", depth_of("two_planes", t))
-    folder.first = folder.finished("--cores", "1")  # else both fits would compile the same loops
+    # On two cores, both fits would compile the same loops.
+    folder.first = folder.finished("--cores", "1", environment={RENDERS: "1"})
     return folder
 
 

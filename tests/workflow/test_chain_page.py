@@ -82,7 +82,9 @@ def project(tmp_path_factory):
     fetch_weights()
     folder = tmp_path_factory.mktemp("project")
     add_scene(folder / "videos", "clip", frames=5)
-    typed(folder, FIRST_RUN)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv(RENDERS, "1")
+        typed(folder, FIRST_RUN)
     return folder
 
 

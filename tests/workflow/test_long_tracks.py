@@ -8,6 +8,7 @@ from everypoint.base.artifacts import atomic
 from tests.unit.correspondences.features.test_resnet import random_resnet
 from tests.unit.supervision.long_tracks.made import small
 from tests.workflow.conftest import add_scene
+from tests.workflow.zygote import RENDERS
 
 METHODS = ["motion-model", "cadex-fast", "omnimotion-fast"]
 
@@ -19,7 +20,7 @@ def workflow(workspace):
     overrides = {name: small(name, 40, features=features) for name in METHODS}
     folder.configure(methods=METHODS, overrides=overrides, overlay={"max_side": 128})
     add_scene(folder.videos, "scene")
-    folder.first = folder.finished()
+    folder.first = folder.finished(environment={RENDERS: "1"})
     return folder
 
 

@@ -13,6 +13,7 @@ from tests.unit.correspondences.features.test_resnet import random_resnet
 from tests.unit.interfaces.viewer.made import open_here
 from tests.unit.supervision.long_tracks.made import small
 from tests.workflow.conftest import add_mp4, frames_of
+from tests.workflow.zygote import RENDERS
 
 pytestmark = pytest.mark.slow  # tests/unit/motion/test_windows.py runs the same stages through `fit`
 NAME = "motion-model"
@@ -29,7 +30,8 @@ def workflow(workspace):
     atomic.write_json(folder.results / "sources.json", {})
     atomic.write_json(folder.results / f"clip/logs/window.{NAME}.1of1.error.json", refused)
     atomic.write_text(folder.results / f"clip/logs/window.{NAME}.1of1.log", "")
-    folder.first, folder.model = folder.finished(), folder.results / "clip" / "optimize" / NAME / "model.pt"
+    folder.first = folder.finished(environment={RENDERS: "1"})
+    folder.model = folder.results / "clip" / "optimize" / NAME / "model.pt"
     return folder
 
 

@@ -31,7 +31,8 @@ from typing import Any, BinaryIO, NoReturn
 JOB = Path(__file__).with_name("job.py")
 REAL_JOBS = "EVERYPOINT_TEST_REAL_JOBS"  # if this variable is set, a fork starts its children as new interpreters
 PRELUDE = "EVERYPOINT_TEST_PRELUDE"  # code that every fork runs first, such as the fork server of a run's jobs
-RENDERS = "EVERYPOINT_TEST_RENDERS"  # unless this variable is set, figures are plotted, but their files stay blank
+# Unless this variable is set, the files of figures stay blank, and the report draws no supervision.
+RENDERS = "EVERYPOINT_TEST_RENDERS"
 OTHERS = (
     *("PIL.Image", "cv2", "matplotlib.backends.backend_agg", "multiprocessing.spawn", "nbformat", "requests"),
     *("scipy.ndimage", "smart_open", "snakemake.benchmark", "snakemake.cli", "snakemake.report", "torch"),
@@ -158,6 +159,7 @@ def become(call: dict[str, Any], files: list[int], python: str) -> NoReturn:
         sys.argv = call["argv"][call["argv"][0] == "-P" :]
         if not os.environ.get(RENDERS):
             sys.modules["matplotlib.figure"].Figure.savefig = save_blank
+            sys.modules["everypoint.applications.report.supervision"].MAX_FITS = 0
         exec(os.environ.get(PRELUDE, ""), {})
         if sys.argv[0] == "-m":
             del sys.argv[0]

@@ -1,1 +1,1 @@
-"""The viewer's tools for objects, paint and measurements."""
+"""The viewer's tools for objects, paint, measurements and a model's supervision."""
