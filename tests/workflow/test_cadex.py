@@ -5,6 +5,7 @@ import json
 import numpy as np
 import pytest
 
+import everypoint
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.matches import LONG_RANGE, load_matches
 from everypoint.base.artifacts.stored_tracks import load_tracks
@@ -12,6 +13,7 @@ from everypoint.data.scenes.presets import preset
 from everypoint.data.scenes.scene import surface_at
 from tests.unit.correspondences.flow.weights import formula_weights
 from tests.workflow.conftest import LENGTH, SIZE, add_scene, truth_of
+from tests.workflow.zygote import RENDERS
 
 METHODS = ["cadex", "cadex-nomatch"]
 FRAMES, STEPS = 6, 60
@@ -63,7 +65,8 @@ def workflow(workspace, tmp_path_factory):
     add_scene(folder.videos, "scene", frames=FRAMES)
     for t in range(FRAMES):
         atomic.save_npy(folder.folder / "depths" / "scene" / f"{t:03d}.npy", depth_of("two_planes", t))
-    folder.first = folder.finished("--cores", "1")  # else both fits would compile the same loops
+    # On two cores, both fits would compile the same loops.
+    folder.first = folder.finished("--cores", "1", environment={RENDERS: "1"})
     return folder
 
 
@@ -116,6 +119,16 @@ def test_long_range_matches_and_the_depth_mask_are_in_the_table(workflow):
     assert sorted(bool((table.flags & LONG_RANGE).any()) for table in tables) == [False, True]
     kept = [json.loads(path.read_text()) for path in (workflow.results / "scene/matches").glob("*/filter.json")]
     assert all(0.5 < one["depth_kept"] <= 1 for one in kept)
+
+
+def test_the_keys_lead_from_a_model_to_all_its_supervision(workflow):
+    matches = everypoint.load_matches(workflow.results / "scene", "cadex")
+    found = [matches.outcomes(0, j) for j in range(1, FRAMES)]
+    assert all((pair.pixels == "kept").mean() > 0.5 for pair in found)
+    assert any("sparse" in pair.outcome for pair in found)
+    page = (workflow.results / "report.html").read_text("utf-8")
+    assert "thinned out of the table" in page
+    assert "cannot be shown" not in page
 
 
 def test_another_prior_trains_again(workflow):

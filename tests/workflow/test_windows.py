@@ -13,6 +13,7 @@ from tests.unit.correspondences.features.test_resnet import random_resnet
 from tests.unit.interfaces.viewer.made import open_here
 from tests.unit.supervision.long_tracks.made import small
 from tests.workflow.conftest import add_mp4, frames_of
+from tests.workflow.zygote import RENDERS
 
 pytestmark = pytest.mark.slow  # tests/unit/motion/test_windows.py runs the same stages through `fit`
 NAME = "motion-model"
@@ -29,7 +30,8 @@ def workflow(workspace):
     atomic.write_json(folder.results / "sources.json", {})
     atomic.write_json(folder.results / f"clip/logs/window.{NAME}.1of1.error.json", refused)
     atomic.write_text(folder.results / f"clip/logs/window.{NAME}.1of1.log", "")
-    folder.first, folder.model = folder.finished(), folder.results / "clip" / "optimize" / NAME / "model.pt"
+    folder.first = folder.finished(environment={RENDERS: "1"})
+    folder.model = folder.results / "clip" / "optimize" / NAME / "model.pt"
     return folder
 
 
@@ -50,6 +52,14 @@ def test_python_gives_the_same_model_and_tracks(workflow, tmp_path):
     fitted = everypoint.fit(video, device="cpu", options=workflow.config["overrides"][NAME])
     for model in (fitted, everypoint.load_model(workflow.model, video)):
         assert np.array_equal(model.track(stored.queries).xy, stored.xy)
+
+
+def test_the_supervision_of_a_pair_is_that_of_its_window(workflow):
+    matches = everypoint.load_matches(workflow.results / "clip")
+    _, *ends = everypoint.load_model(workflow.model).network.window(1).long_tracks.shown(3, 6)
+    assert len(matches.pair(9, 12).xy_i) == len(ends[0]) > 0
+    assert len(matches.pair(2, 12).xy_i) == 0
+    assert "temporal windows keep no flows" in (workflow.results / "report.html").read_text()
 
 
 def test_the_viewer_answers_clicks_and_shows_depth(workflow):
