@@ -35,9 +35,10 @@ STALE_SECONDS = 24 * 3600  # no running process uses a temporary file older than
 LONG_PATHS = "choose a shorter folder, or enable long paths in Windows (LongPathsEnabled)"
 _TEMPORARY = re.compile(r"\..+\.\d+\.[0-9a-f]{8}\.tmp(\.[^.]+)?")
 
-# The errors that numpy raises for damaged npz and npy files. We flipped and cut bytes at every position to find them.
 MIN_MAPPED_BYTES = 2**16  # smaller arrays of an npz are read at once
 _ZIP_HEADER = struct.Struct("<26xHH")  # of a member of a zip file; it ends with the lengths of two further fields
+
+# The errors that numpy raises for damaged npz and npy files. We flipped and cut bytes at every position to find them.
 _DAMAGED = (
     OSError,
     ValueError,

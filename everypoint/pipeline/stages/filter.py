@@ -17,7 +17,7 @@ from everypoint.pipeline.jobs.device import prepare
 from everypoint.pipeline.stages.framework.declaration import Role, Stage
 
 VERSION = 1
-FLOWS, TRACKS = "flows", TRACK_MASKS  # the arrays of masks.npz; there is one of tracks per source
+FLOWS = "flows"  # an array of masks.npz, which also has one of tracks per source
 
 logger = logging.getLogger(__name__)
 
@@ -49,7 +49,7 @@ def run(
     maps = None if stored is None else feature_maps(stored, load_meta(meta.parent).size, place)
     for number, (path, cycle_threshold) in enumerate(zip(source_tracks, limits["cycle_thresholds"], strict=True)):
         tracks, least_cosine = UncheckedTracks(**atomic.load_npz(path)), limits["appearance_threshold"]
-        masks[TRACKS.format(number)] = check_tracks(tracks, cycle_threshold, maps, least_cosine, rejections)
+        masks[TRACK_MASKS.format(number)] = check_tracks(tracks, cycle_threshold, maps, least_cosine, rejections)
     found = rejections.statistics()
     for check, key in (("cycle", "cycle_rejected"), ("appearance", "appearance_vetoed")):
         share = found["all"].get(key)

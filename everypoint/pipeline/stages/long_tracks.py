@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.flows import FlowStore
-from everypoint.base.artifacts.long_tracks import save_long_tracks
+from everypoint.base.artifacts.long_tracks import TRACK_MASKS, save_long_tracks
 from everypoint.base.artifacts.video import load_frames, load_meta
 from everypoint.config.base import Options
 from everypoint.config.features import ResNet
@@ -18,7 +18,7 @@ from everypoint.config.tracking.long_tracks import MOST_FRAMES
 from everypoint.errors import InputError
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import prepare
-from everypoint.pipeline.stages.filter import FLOWS, TRACKS
+from everypoint.pipeline.stages.filter import FLOWS
 from everypoint.pipeline.stages.framework.declaration import Role, Stage
 
 if TYPE_CHECKING:
@@ -59,7 +59,9 @@ def run(
     passed = atomic.load_npz(masks) if masks else {}
     store = FlowStore(list(flow))
     flows = FilteredFlows(store, FlowMasks(passed[FLOWS], store)) if flow else options.flow
-    given = ((atomic.load_npz(path, ["xy"])["xy"], passed[TRACKS.format(n)]) for n, path in enumerate(source_tracks))
+    given = (
+        (atomic.load_npz(path, ["xy"])["xy"], passed[TRACK_MASKS.format(n)]) for n, path in enumerate(source_tracks)
+    )
     maps = load_features(features) if features else None
     save_long_tracks(output, long_tracks_of(outputs, flows, given, maps, seed, threads))
 
