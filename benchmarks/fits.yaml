@@ -12,7 +12,7 @@ comparisons:
     methods: [lite-10000, depth-10000]
   subject:
     clips: [judo]
-    methods: [small, small-subject]
+    methods: [small-chained, small, small-subject]
     seeds: [0, 1, 2]
 
 overrides:
@@ -50,21 +50,22 @@ variants:
   lite-10000: {preset: omnimotion-lite, optimize: {steps: 10000}}
   depth-10000: {preset: omnimotion-depth, optimize: {steps: 10000}}
 
-  # The paper's objective, filter and sampler, with networks of width 64 and an eighth of the samples per step.
+  # The paper's objective, filter and sampler, with networks that a CPU can train.
+  small-chained: {preset: chained-raft, flow: {iterations: 8}}
   small:
     preset: omnimotion
+    flow: {iterations: 8}
     model:
       near: -0.5
       far: 0.5
       nvp: {hidden: 64, layers: 2, code_features: 64, affine: none}
-      field: {hidden: 64, samples: 16}
+      field: {hidden: 32, samples: 8}
       sampler: {points: 64}
     optimize:
-      steps: 5000
+      steps: 2000
       decay: cosine
       learning_rate: 2.0e-3
       code_learning_rate: 2.0e-3
       field_learning_rate: 3.0e-3
       gradient_clip: 10
-      compile: always
   small-subject: {preset: small, optimize: {subject_share: 0.5}}

@@ -59,7 +59,7 @@ class Truth(NamedTuple):
         return float(np.median(np.linalg.norm(xy - sampled.gt_tracks * SCORED_SIZE, axis=-1)[counts]))
 
 
-def run(name: str, per_gpu: int) -> Path:
+def run_comparison(name: str, per_gpu: int) -> Path:
     """Run a comparison, and return the folder of its results."""
     comparison, videos = LIST["comparisons"][name], WORK / name / "videos"
     for clip in comparison["clips"]:
@@ -82,9 +82,10 @@ def table(comparison: dict[str, Any], results: Path) -> str:
     for method in comparison["methods"]:
         scores, errors = [], []
         for clip, suffix in fits.values():
-            found = atomic.read_json(results / clip / "evaluate" / (method + suffix) / "metrics.json")
+            run = method + suffix if (results / clip / "optimize" / method).exists() else method  # only fits have seeds
+            found = atomic.read_json(results / clip / "evaluate" / run / "metrics.json")
             scores.append([100 * found["modes"]["strided"][score] for score in SCORES])
-            errors.append(truths[clip].moving_error(results / clip / "tracks" / (method + suffix) / "tracks.npz"))
+            errors.append(truths[clip].moving_error(results / clip / "tracks" / run / "tracks.npz"))
         each = [of[0] for of in scores] if len(fits) > 1 else []
         rows.append([f"`{method}`", *(f"{value:.1f}" for value in (*np.mean(scores, 0), np.mean(errors), *each))])
     titles = [f"AJ, {name}" for name in fits] if len(fits) > 1 else []
@@ -98,7 +99,7 @@ def main() -> None:
     parser.add_argument("--per-gpu", type=int, default=1, help="jobs that share a GPU")
     given = parser.parse_args()
     provide_data()
-    results = run(given.comparison, given.per_gpu)
+    results = run_comparison(given.comparison, given.per_gpu)
     print(provenance(), table(LIST["comparisons"][given.comparison], results), sep="\n\n")
 
 
