@@ -85,7 +85,7 @@ def _of_inputs(preset: ModelPreset) -> Rules:
         yield [f"matches.{name}" for name in type(preset.matches).model_fields if name not in THRESHOLDS], ON_TRACKS
         if preset.has_cheap_flow:
             yield of_flows, "a cheap flow is not stored, so no filter precedes its long tracks"
-    if preset.track_sources or not preset.has_cheap_flow:
+    if not preset.can_skip_frames:
         yield ["long_tracks.every_frame"], "only the tracks of a cheap flow alone use key frames"
     if not (preset.track_sources if preset.long_tracks else preset.sparse.sources):
         yield ["sparse.per_pair", "sparse.appearance_threshold"], "it uses no source in sparse"

@@ -260,8 +260,8 @@ class ModelPreset(Preset):
     faster: Runtime[str] = Field("", description="The preset that a run suggests if this one would take hours.")
     source: Runtime[str | None] = Field(
         None,
-        description="cotracker: learn from CoTracker's tracks instead of flows, checked by cycle consistency and "
-        "DINOv2. The name of a plug-in: learn from its tracks. "
+        description="quick: learn from the tracks of `quick` too. cotracker: learn from CoTracker's tracks instead of "
+        "flows, checked by cycle consistency and DINOv2. The name of a plug-in: learn from its tracks. "
         "This sets `flow`, `features` and `sparse`, which further keys can change again.",
     )
     flow: Flow | None = Field(Raft(), description="Optical flow. Null: matches come from `sparse` alone.")
@@ -336,10 +336,18 @@ class ModelPreset(Preset):
         return {name: of for name, of in self.sparse.sources.items() if self.long_tracks and of.whole_tracks}
 
     @property
+    def teacher(self) -> str | None:
+        """The source that judges the chained long tracks once these are finished. The others join them earlier."""
+        return "quick" if self.flow and "quick" in self.track_sources else None
+
+    @property
+    def can_skip_frames(self) -> bool:
+        """Whether its long tracks can be chained through key frames. Stored flows and other sources have all frames."""
+        return self.has_cheap_flow and self.track_sources.keys() <= {self.teacher}
+
+    @property
     def uses_key_frames(self) -> bool:
-        """Whether its long tracks are chained through key frames. Stored flows and other sources have all frames."""
-        wanted = self.long_tracks is not None and not self.long_tracks.every_frame
-        return wanted and self.has_cheap_flow and not self.track_sources
+        return self.long_tracks is not None and not self.long_tracks.every_frame and self.can_skip_frames
 
     @property
     def window_frames(self) -> int:

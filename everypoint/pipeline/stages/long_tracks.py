@@ -59,9 +59,10 @@ def run(
     passed = atomic.load_npz(masks) if masks else {}
     store = FlowStore(list(flow))
     flows = FilteredFlows(store, FlowMasks(passed[FLOWS], store)) if flow else options.flow
-    given = (
-        (atomic.load_npz(path, ["xy"])["xy"], passed[TRACK_MASKS.format(n)]) for n, path in enumerate(source_tracks)
-    )
+    given = {
+        name: (atomic.load_npz(path, ["xy"])["xy"], passed[TRACK_MASKS.format(number)])
+        for number, (name, path) in enumerate(zip(options.track_sources, source_tracks, strict=True))
+    }
     maps = load_features(features) if features else None
     save_long_tracks(output, long_tracks_of(outputs, flows, given, maps, seed, threads))
 

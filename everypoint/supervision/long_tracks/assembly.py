@@ -1,6 +1,6 @@
 """The steps from a video to its long tracks, in their order."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
 import numpy as np
@@ -24,16 +24,19 @@ from everypoint.supervision.long_tracks.given import given_tracks
 from everypoint.supervision.long_tracks.mended import mended
 from everypoint.supervision.long_tracks.networks import Networks
 from everypoint.supervision.long_tracks.rejoined import rejoined
+from everypoint.supervision.long_tracks.teacher import with_teacher
 from everypoint.supervision.sources.validation import suspect_options
 
 FEATURES, CHAINED = 0.25, 0.7  # the progress after ResNet, and after the flows
 MIN_LUMA_FRAMES = 17  # since the steps that use them look up to 8 frames to either side
 
+type GivenTracks = tuple[np.ndarray, np.ndarray]  # index points [T, N, 2], and where [T, N] they have passed the filter
+
 
 def long_tracks_of(
     networks: Networks,
     flow: FlowMethod | FilteredFlows | None,
-    given: Iterable[tuple[np.ndarray, np.ndarray]],
+    given: Mapping[str, GivenTracks],
     features: np.ndarray | None,
     seed: int,
     threads: int,
@@ -43,11 +46,26 @@ def long_tracks_of(
     Args:
         networks: has the video and the preset.
         flow: a cheap method, or stored flows. None: nothing is chained.
-        given: the tracks of other sources, as index points [T, N, 2] and where they have passed the filter, [T, N].
+        given: the tracks of other sources, by their names.
         features: stored maps, if the tracks do not use ResNet.
         seed: of the places at which tracks start, and of the pairs that teach the features.
         threads: of the flows and the chaining.
     """
+    teacher = networks.preset.teacher
+    others = [tracks for name, tracks in given.items() if name != teacher]
+    tracks = _without_teacher(networks, flow, others, features, seed, threads)
+    return with_teacher(tracks, _as_long_tracks(networks, given[teacher], tracks), threads) if teacher else tracks
+
+
+def _without_teacher(
+    networks: Networks,
+    flow: FlowMethod | FilteredFlows | None,
+    given: Iterable[GivenTracks],
+    features: np.ndarray | None,
+    seed: int,
+    threads: int,
+) -> LongTracks:
+    """Chain the flows, add the ``given`` tracks, and continue the chained ones where they have got lost."""
     with within(0, FEATURES):
         maps, appearance = _features(networks, features)
     times, luma = networks.times, _luma(networks.images, threads)
@@ -102,11 +120,15 @@ def _chained(
     return LongTracks(xy, np.zeros(xy.shape[:2], bool), np.zeros(0, int), appearance, images.shape[1:3])
 
 
-def _with_given(networks: Networks, chained: LongTracks, given: Iterable[tuple[np.ndarray, np.ndarray]]) -> LongTracks:
+def _as_long_tracks(networks: Networks, given: GivenTracks, like: LongTracks) -> LongTracks:
+    xy, visible = given
+    return given_tracks(scale_index(xy, networks.video.meta.size, like.size), visible, like)
+
+
+def _with_given(networks: Networks, chained: LongTracks, given: Iterable[GivenTracks]) -> LongTracks:
     """Append the tracks of other sources. Raises :class:`InputError` if these are all, and none has two points."""
     meta, preset = networks.video.meta, networks.preset
-    parts = [given_tracks(scale_index(xy, meta.size, chained.size), visible, chained) for xy, visible in given]
-    tracks = joined([chained, *parts])
+    tracks = joined([chained, *(_as_long_tracks(networks, of, chained) for of in given)])
     if preset.flow is None and not len(tracks.xy):
         sources = preset.track_sources
         why = f"they come from {' and '.join(sources)} alone, and no point counts as visible in two frames"

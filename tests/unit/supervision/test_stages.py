@@ -36,6 +36,23 @@ def test_long_tracks_follow_the_seed_unless_theirs_is_fixed(run):
     np.testing.assert_array_equal(tracks(0, own=1), tracks(1))
 
 
+@pytest.mark.parametrize("flow", [{}, None])
+def test_the_tracks_of_quick_are_made_once_and_join_both_kinds_of_supervision(run, flow):
+    taught = {"source": "quick", "flow": flow, "sparse": {"quick": {"points": 40, "features": None}}}
+    fast, published = made.small("cadex-fast", **taught), made.small("cadex-fast", **taught) | {"long_tracks": None}
+    source = run("source_tracks", "cadex-fast", fast)
+    written = source.stat().st_mtime_ns
+    given, tracks = atomic.load_npz(source), atomic.load_npz(run("long_tracks", "cadex-fast", fast))
+    xy = given["xy"][:, given["visible"].sum(0) > 1].swapaxes(0, 1)
+    assert len(xy) > 30
+    np.testing.assert_allclose(tracks["xy"][-len(xy) :], xy, atol=1e-4)
+    assert (len(tracks["xy"]) > len(xy)) == (flow is not None)
+    assert run("source_tracks", "motion-model", made.small("motion-model", **taught)).stat().st_mtime_ns == written
+    rows = atomic.read_json(run("matches", "cadex-fast", published).with_name("filter.json"))["sources"]
+    assert len(rows) == (1 if flow is None else 2)
+    assert min(rows.values()) > 200
+
+
 @pytest.mark.parametrize(("preset", "stage"), [("omnimotion-raft", "filter"), ("omnimotion", "matches")])
 def test_tracks_of_a_file_get_the_appearance_check_and_no_share_of_a_cycle_check(run, tmp_path, preset, stage):
     def shares(**sparse):

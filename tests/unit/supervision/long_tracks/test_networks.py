@@ -43,7 +43,7 @@ def all_networks(tmp_path, monkeypatch, encoded):
 @pytest.mark.slow
 def test_stored_outputs_give_the_same_tracks_without_any_network(all_networks, tmp_path, monkeypatch, encoded):
     networks = Networks(*all_networks, "cpu")
-    expected = long_tracks_of(networks, networks.preset.flow, [], None, 0, threads=1)
+    expected = long_tracks_of(networks, networks.preset.flow, {}, None, 0, threads=1)
     networks.write_all(tmp_path / "stored")
     encoded.clear()
     selection = set(load_network(WEIGHTS).modules())
@@ -54,7 +54,7 @@ def test_stored_outputs_give_the_same_tracks_without_any_network(all_networks, t
 
     monkeypatch.setattr(torch.nn.Module, "__call__", only_the_selection)
     found = long_tracks_of(
-        StoredNetworks(*all_networks, tmp_path / "stored"), networks.preset.flow, [], None, 0, threads=3
+        StoredNetworks(*all_networks, tmp_path / "stored"), networks.preset.flow, {}, None, 0, threads=3
     )
     assert not encoded
     assert expected.key_times is not None
