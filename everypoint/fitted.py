@@ -1,7 +1,7 @@
 """Motion models in Python: ``everypoint.fit`` and ``everypoint.load_model``."""
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Literal, overload
@@ -26,7 +26,7 @@ from everypoint.motion import files
 from everypoint.motion.fitted_map import FittedMap, Mapped
 from everypoint.motion.model import VideoModel
 from everypoint.motion.windows import WindowedModel
-from everypoint.pipeline.clip.arguments import checked_device
+from everypoint.pipeline.clip.arguments import Points, checked_device
 from everypoint.pipeline.clip.clip import Clip
 from everypoint.pipeline.clip.dense import dense_depth
 from everypoint.pipeline.clip.models import blank_footage, footage_for, open_model
@@ -49,7 +49,7 @@ class Model:
     def __init__(self, clip: Clip, *, has_frames: bool = True) -> None:
         self._clip, self._has_frames, self.meta = clip, has_frames, clip.meta
         self.network: VideoModel | WindowedModel = clip.model
-        self._map = FittedMap(self.network, self.meta.original_size, self.meta.cuts, self.meta.interruptions)
+        self._map = FittedMap(self.network, self.meta.bounds, self.meta.cuts, self.meta.interruptions)
 
     def __repr__(self) -> str:
         height, width = self.meta.original_size
@@ -57,7 +57,7 @@ class Model:
 
     def track(
         self,
-        points: ArrayLike | None = None,
+        points: Points = None,
         ids: Sequence[str] | None = None,
         corrections: Corrections | None = None,
         *,
@@ -65,6 +65,10 @@ class Model:
         mask: str | os.PathLike[str] | ArrayLike | None = None,
         query_frame: int = 0,
         refill: bool | int = False,
+        random: int | None = None,
+        moving: float | None = None,
+        every: int | None = None,
+        horizon: int | None = None,
         refine: bool = True,
         objects: Objects | None = None,
         geometry: Geometry | bool | None = None,
@@ -74,9 +78,12 @@ class Model:
         Refinement and the vote on visibility need the video. Without ``refine`` the model alone answers, much faster.
         """
         clip = self._clip if refine else self._clip.unrefined
-        if geometry and not self._has_frames:
-            raise InputError("the model cannot use geometry without its video", cure="pass the video to load_model")
+        if geometry:
+            self._require_video("use geometry")
+        if moving:
+            self._require_video("tell what moves")
         where: dict[str, Any] = {"grid": grid, "mask": mask, "query_frame": query_frame, "refill": refill}
+        where |= {"random": random, "moving": moving, "every": every, "horizon": horizon}
         found = clip.track(points, ids, corrections, objects=objects, geometry=self._has_frames and geometry, **where)
         return found if self._has_frames else replace(found, frames=None)
 
@@ -105,6 +112,7 @@ class Model:
         ``full=True`` returns a named tuple of tensors: ``xy`` [..., 2], and ``visible`` [...] and ``depth`` [...] as
         ``track(refine=False)`` gives them. The depth has gradients too.
         """
+        xy, i, j = (list(given) if isinstance(given, Iterator) else given for given in (xy, i, j))
         there = self._map.map(xy, i, j, window, choose_depth=choose_depth)
         return Mapped(there, *self._map.visible_and_depth(xy, i, j, window)) if full else there
 
@@ -131,6 +139,10 @@ class Model:
         """
         return list(self._window(window).fitted_on or [])
 
+    def _require_video(self, action: str) -> None:
+        if not self._has_frames:
+            raise InputError(f"the model cannot {action} without its video", cure="pass the video to load_model")
+
     def _window(self, number: int) -> VideoModel:
         return self.network.window(number) if isinstance(self.network, WindowedModel) else self.network
 
@@ -146,8 +158,7 @@ class Model:
         mask_method: str | None = None,
     ) -> Propagated:
         """Carry a mask or paint through all frames, as :meth:`everypoint.Clip.propagate` does."""
-        if not self._has_frames:
-            raise InputError("the model cannot propagate without its video", cure="pass the video to load_model")
+        self._require_video("propagate")
         return self._clip.propagate(
             image, frame, mask=mask, warp=warp, shading=shading, objects=objects, mask_method=mask_method
         )

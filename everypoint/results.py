@@ -20,6 +20,8 @@ from everypoint.applications.reconstruction import result as stored_geometry
 from everypoint.applications.report.overlay import draw_overlay
 from everypoint.base.artifacts import horizons, stored_dense, stored_tracks
 from everypoint.base.artifacts.users_files import writing
+from everypoint.base.numerics.bounds import POSITION, as_points
+from everypoint.base.numerics.conversion import to_numpy
 from everypoint.config.applications.exports import FORMATS, LABELS, TAPVID3D
 from everypoint.config.applications.measure import MeasureOptions
 from everypoint.config.load import checked
@@ -83,7 +85,7 @@ class Tracks(stored_tracks.Tracks):
 
     def starting_at(self, t: int) -> Self:
         """The tracks whose queries lie in frame t, such as one of the grids of ``every``."""
-        return self.select(np.flatnonzero(self.queries[:, 0] == t))
+        return self.select(np.flatnonzero(self.queries[:, 0] == stored_tracks.bounds_of(self).frame(t)))
 
     def unrolled(self) -> Self:
         """Tracks with a ``horizon`` as ordinary ones [T, N], which are occluded outside it. Others stay as they are."""
@@ -111,7 +113,8 @@ class Tracks(stored_tracks.Tracks):
         >>> tracks.measure().speed(tracks.query_ids[0]).unit
         'cm/s'
         """
-        scale = {"points": np.asarray(points).tolist(), "lengths": np.ravel(lengths).tolist(), "unit": unit}
+        points, lengths = as_points(points, POSITION), to_numpy(lengths).ravel()
+        scale = {"points": points.tolist(), "lengths": lengths.tolist(), "unit": unit}
         given = checked(MeasureOptions, {"scale": scale, "lens": lens, "capture_fps": capture_fps}, "calibrate")
         return replace(self, meta=self.meta | {"measure": given.model_dump(mode="json", exclude_unset=True)})
 

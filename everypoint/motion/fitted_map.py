@@ -1,5 +1,6 @@
 """The differentiable map of a finished model: it validates arguments, and chooses temporal windows and depths."""
 
+import contextlib
 import functools
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
@@ -9,6 +10,7 @@ import torch
 from torch import Tensor
 
 from everypoint.base.artifacts.points import NO_CORRECTIONS
+from everypoint.base.numerics.bounds import CANONICAL, POSITION, VideoBounds, as_points, check_finite_points
 from everypoint.base.numerics.reproducible import full_precision
 from everypoint.base.track_arrays import TracksWithError, batches
 from everypoint.config.cost import POINTS_AT_ONCE
@@ -34,16 +36,17 @@ class Mapped(NamedTuple):
 
 
 class FittedMap:
-    """Implements the methods of the same names of :class:`everypoint.Model`. ``size`` is the original (H, W)."""
+    """Implements the methods of the same names of :class:`everypoint.Model`."""
 
     def __init__(
         self,
         network: VideoModel | WindowedModel,
-        size: tuple[int, int],
+        bounds: VideoBounds,
         cuts: Sequence[int] = (),
         interruptions: Sequence[Sequence[int]] = (),
     ) -> None:
-        self._network, self._size, self._cuts, self._interruptions = network, size, cuts, interruptions
+        self._network, self._bounds, self._size = network, bounds, bounds.size
+        self._cuts, self._interruptions = cuts, interruptions
         self._estimator = functools.lru_cache(1)(lambda model: ConfidenceEstimator(model, model.long_tracks))
         if isinstance(network, WindowedModel):
             self.windows = network.windows
@@ -53,11 +56,11 @@ class FittedMap:
 
     def map(self, xy: Any, i: Any, j: Any, window: int | None, *, choose_depth: bool) -> Tensor:
         """Positions in frames j."""
-        return self._call(PixelMap.map, _points(xy, 2), [i, j], window, choose_depth, outputs=2)
+        return self._call(PixelMap.map, _points(xy, POSITION), [i, j], window, choose_depth, outputs=2)
 
     def visible_and_depth(self, xy: Any, i: Any, j: Any, window: int | None) -> tuple[Tensor, Tensor]:
         """The visibility and pseudo-depth in frames j of points of frames i, which :meth:`map` has accepted."""
-        points, frames = _points(xy, 2), [_frame_numbers(given, self._network.frames) for given in (i, j)]
+        points, frames = _points(xy, POSITION), [self._frames(given) for given in (i, j)]
         depth = self._call(_depths, points, frames, window, choose_depth=None, outputs=1)[..., 0]
         if not depth.numel():
             return depth.bool(), depth
@@ -83,12 +86,16 @@ class FittedMap:
     def canonical(self, xy: Any, t: Any, window: int | None, *, choose_depth: bool) -> Tensor:
         """Canonical points."""
         self._require_window(window)
-        return self._call(PixelMap.canonical, _points(xy, 2), [t], window, choose_depth, outputs=3)
+        return self._call(PixelMap.canonical, _points(xy, POSITION), [t], window, choose_depth, outputs=3)
 
     def from_canonical(self, points: Any, t: Any, window: int | None) -> Tensor:
         """Positions in frames t."""
         self._require_window(window)
-        return self._call(PixelMap.from_canonical, _points(points, 3), [t], window, choose_depth=False, outputs=2)
+        canonical = _points(points, CANONICAL)
+        return self._call(PixelMap.from_canonical, canonical, [t], window, choose_depth=False, outputs=2)
+
+    def _frames(self, values: Any) -> Tensor:
+        return torch.as_tensor(self._bounds.frame_numbers(values))
 
     def _require_window(self, window: int | None) -> None:
         if window is None and len(self.windows) > 1:
@@ -108,7 +115,7 @@ class FittedMap:
 
         With ``choose_depth=None``, points enter the model by their anchors, as for the depths of tracks.
         """
-        frames = [_frame_numbers(given, self._network.frames) for given in frames]
+        frames = [self._frames(given) for given in frames]
         try:
             shape = torch.broadcast_tensors(torch.empty(points.shape[:-1]), *frames)[0].shape
         except RuntimeError:
@@ -147,25 +154,27 @@ def _depths(pixel_map: PixelMap, xy: Tensor, i: Tensor, j: Tensor) -> Tensor:
     return pixel_map.map_with_depth(xy, i, j).z[..., None]
 
 
-def _tensor(values: Any, name: str) -> Tensor:
-    try:
-        return torch.as_tensor(values.copy() if isinstance(values, np.ndarray) else values)  # strides may be negative
-    except (TypeError, ValueError, RuntimeError) as error:
-        raise InputError(f"the {name} cannot be read as a tensor", str(error)) from error
-
-
-def _points(values: Any, coordinates: int) -> Tensor:
-    points = _tensor(values, "points")
-    if points.shape[-1:] != (coordinates,):
-        raise InputError(f"points must have the shape [..., {coordinates}], not {list(points.shape)}")
-    if not points.isfinite().all():
-        raise InputError("some points are NaN or infinite")
+def _points(values: Any, coordinates: Sequence[str]) -> Tensor:
+    """Validated points [..., C]. They may lie outside the frame, as mapped ones do."""
+    points = _tensor(values, coordinates)
+    check_finite_points(points, coordinates)
     return points if points.dtype == torch.float64 else points.float()
 
 
-def _frame_numbers(values: Any, count: int) -> Tensor:
-    frames = _tensor(values, "frames").detach().cpu()
-    wrong = (frames != frames.long()) | (frames.long() < 0) | (frames.long() >= count)
-    if wrong.any():
-        raise InputError(f"the model has no frame {frames[wrong][0].item():g}", f"it has frames 0 to {count - 1}")
-    return frames.long()
+def _tensor(values: Any, coordinates: Sequence[str]) -> Tensor:
+    """Points as a tensor. Tensors keep their gradients, also in lists, and only arrays and tensors keep 64 bits."""
+    if isinstance(values, Tensor) and values.is_floating_point():
+        return values
+    if _has_gradients(values):
+        with contextlib.suppress(RuntimeError):  # rows of unequal length, which as_points refuses
+            return torch.stack([_tensor(part, coordinates) for part in values])
+    points = torch.from_numpy(as_points(values, coordinates).copy())  # its strides may be negative
+    points = points if getattr(values, "dtype", None) == np.float64 else points.float()
+    points = points.view(0, len(coordinates)) if points.shape == (0,) else points
+    return points.to(values.device) if isinstance(values, Tensor) else points
+
+
+def _has_gradients(values: Any) -> bool:
+    if isinstance(values, (list, tuple)):
+        return any(map(_has_gradients, values))
+    return isinstance(values, Tensor) and values.requires_grad

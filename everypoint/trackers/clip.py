@@ -276,8 +276,7 @@ class ClipTracker:
         if len(self.frames) > DENSE and not direct:
             why = f"it has {len(self.frames)} frames, and every pixel can be tracked through {DENSE}"
             raise InputError(f"{self.meta.name} is too long", why, "choose fewer with start and max_frames")
-        if not 0 <= frame < len(self.frames):
-            raise InputError(f"{self.meta.name} has no frame {frame}", f"it has {len(self.frames)} frames")
+        frame = self.meta.bounds.frame(frame)
         if direct:
             found = followed(self._size, frame, self._follow)
         else:

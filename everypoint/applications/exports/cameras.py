@@ -17,6 +17,7 @@ from everypoint.applications.reconstruction.result import Geometry, Shot
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import FolderWriter
 from everypoint.base.artifacts.stored_tracks import Tracks, source_frames
+from everypoint.base.numerics.bounds import VideoBounds
 from everypoint.config.applications.exports import BLENDER_CAMERA, CAMERAS, COLMAP
 from everypoint.errors import InputError, nearest
 from everypoint.geometry import resize_nearest
@@ -57,9 +58,9 @@ def write_cameras(
 
 
 def _shot_to_export(geometry: Geometry, frame: int | None, verdicts: tuple[str, ...]) -> Shot:
+    if frame is not None:
+        frame = VideoBounds.of_result(geometry.meta, len(geometry.depth), geometry.frame_size).frame(frame)
     shots = [shot for shot in geometry.shots if frame is None or shot.start <= frame < shot.stop]
-    if not shots:
-        raise InputError(f"there is no frame {frame}", f"the geometry has {len(geometry.depth)} frames")
     if not (suitable := [shot for shot in shots if shot.verdict in verdicts]):
         needs = "a camera that moves" if verdicts == ("moves",) else "a solved camera"
         raise InputError(f"this format needs {needs}", "; ".join(map(str, shots[:3])))

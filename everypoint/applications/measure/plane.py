@@ -9,7 +9,8 @@ from numpy.typing import ArrayLike
 
 from everypoint.applications.measure.homography import MANY, mapped, robust, similarity
 from everypoint.applications.measure.units import pixel_aspect
-from everypoint.base.artifacts.stored_tracks import Tracks
+from everypoint.base.artifacts.stored_tracks import Tracks, bounds_of
+from everypoint.base.numerics.bounds import POSITION, as_points
 from everypoint.errors import InputError
 
 TOLERANCE = 2 / 854  # of the frame's longer side: a point that is further from the surface's motion has left it
@@ -75,10 +76,10 @@ class Plane:
 def plane_of(tracks: Tracks, corners: ArrayLike | None = None, frame: int | None = None) -> Plane:
     """See :meth:`everypoint.Tracks.plane`."""
     seen, xy = tracks.seen & _in_picture(tracks), tracks.xy.astype(np.float64)
-    frame = int(tracks.queries[:1, 0].sum()) if frame is None else frame
-    if not 0 <= frame < len(xy) or not seen[frame].any():
+    frame = int(tracks.queries[:1, 0].sum()) if frame is None else bounds_of(tracks).frame(frame)
+    if not seen[frame].any():
         raise InputError(f"no point of the surface is visible in frame {frame}", cure="choose another frame")
-    outline = _outline(xy[frame, seen[frame]]) if corners is None else np.asarray(corners, np.float64)
+    outline = _outline(xy[frame, seen[frame]]) if corners is None else as_points(corners, POSITION)
     if outline.shape != (4, 2) or not np.isfinite(outline).all():
         raise InputError("a surface needs four corners", cure="give x and y of each, clockwise from the upper left")
     square = pixel_aspect(tracks), 1

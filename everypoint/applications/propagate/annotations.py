@@ -58,10 +58,7 @@ def read_annotations(pictures: Mapping[int, Picture], meta: VideoMeta, *, mask: 
 
     Raises :class:`InputError` for an image that is neither, or that does not fit the video.
     """
-    for frame in pictures:
-        if not isinstance(frame, (int, np.integer)) or not 0 <= frame < meta.frames:
-            raise InputError(f"{meta.name} has no frame {frame}", f"{meta.frames} are in use, counted from 0")
-    return read_images(pictures, meta, mask=mask)
+    return read_images(meta.bounds.by_frame(pictures), meta, mask=mask)
 
 
 def read_images(pictures: Mapping[int, Picture], meta: VideoMeta, *, mask: bool = False) -> Annotations:

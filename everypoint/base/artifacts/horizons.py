@@ -9,7 +9,7 @@ from typing import Any
 
 import numpy as np
 
-from everypoint.base.artifacts.stored_tracks import Tracks
+from everypoint.base.artifacts.stored_tracks import Tracks, bounds_of
 from everypoint.errors import InputError
 
 MAX_POSITIONS = 100_000_000  # of one clip: 1.7 GB
@@ -18,7 +18,7 @@ MAX_SHOWN_POSITIONS = 10_000_000
 
 def clip_frames(tracks: Tracks) -> int:
     """The number of frames of the clip that any tracks belong to."""
-    return tracks.meta.get("clip_frames", len(tracks.xy))
+    return bounds_of(tracks).frames
 
 
 def frame_numbers(tracks: Tracks) -> np.ndarray:

@@ -13,11 +13,13 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Self
 
 import numpy as np
+from numpy.typing import ArrayLike
 
 from everypoint import geometry
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.stored_tracks import source_frames
 from everypoint.base.numerics import bilinear
+from everypoint.base.numerics.bounds import VideoBounds
 from everypoint.base.track_arrays import in_shots_of
 from everypoint.errors import ArtifactError
 
@@ -76,18 +78,25 @@ class Dense:
 
     def at(self, t: int) -> tuple[np.ndarray, np.ndarray]:
         """Where every pixel is in frame t: raster positions float32 [H, W, 2], and visible bool [H, W]."""
-        height, width = self.size
+        t, (height, width) = self._bounds.frame(t), self.size
         centres = geometry.index_to_raster(np.stack(np.meshgrid(np.arange(width), np.arange(height)), -1))
         xy, visible = self._read(slice(t, t + 1), centres.reshape(-1, 2).astype(np.float32))
         return xy.reshape(height, width, 2), visible.reshape(height, width)
 
-    def track(self, points: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-        """The tracks of raster points [N, 2] of the tracked frame: xy float32 [T, N, 2], and visible bool [T, N]."""
-        return self._read(slice(None), np.asarray(points, np.float32).reshape(-1, 2))
+    def track(self, points: ArrayLike) -> tuple[np.ndarray, np.ndarray]:
+        """The tracks of raster points [N, 2] of the tracked frame: xy float32 [T, N, 2], and visible bool [T, N].
+
+        Rows (t, x, y) of that frame work too. Raises :class:`InputError` for points outside it.
+        """
+        return self._read(slice(None), self._bounds.positions_in(self.frame, points))
 
     def save(self, path: str | os.PathLike[str]) -> None:
         """Write one compact file, which :func:`load_dense` reads."""
         save_dense(path, self)
+
+    @property
+    def _bounds(self) -> VideoBounds:
+        return VideoBounds.of_result(self.meta, len(self), self.size)
 
     def _read(self, frames: slice, points: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
         """Where points [N, 2] are in some frames: the mean of the cells around them, or the nearest one at an edge."""

@@ -19,6 +19,8 @@ from everypoint.base.artifacts import atomic, recordings
 from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.base.artifacts.points import Role
 from everypoint.base.artifacts.times import STATED, capture_times, stated_times, time_base
+from everypoint.base.numerics.bounds import VideoBounds
+from everypoint.base.numerics.conversion import to_numpy
 from everypoint.errors import ArtifactError, InputError, nearest, shown
 
 if TYPE_CHECKING:
@@ -99,6 +101,7 @@ class Tracks:
 
     def select(self, columns: np.ndarray) -> Self:
         """The tracks of some queries, int [M], in this order."""
+        columns = to_numpy(columns) if hasattr(columns, "detach") else columns  # numpy takes tensor([3]) for 3
         return dataclasses.replace(
             self,
             xy=self.xy[:, columns],
@@ -124,8 +127,9 @@ class Tracks:
         """
         if "horizon" in self.meta:
             raise InputError("tracks with a horizon have no common frames", cure="call unrolled() first")
-        if not 0 <= first <= last < len(self.xy):
-            raise InputError(f"the tracks have no frames {first} to {last}", f"they have {len(self.xy)} frames")
+        first, last = map(bounds_of(self).frame, (first, last))
+        if first > last:
+            raise InputError(f"there are no frames from {first} to {last}", cure="pass the earlier frame first")
         names = ("xy", "visible", "confidence", "error", "frames", "final", "depth", "xyz")
         arrays = {name: of[first : last + 1] for name in names if (of := getattr(self, name)) is not None}
 
@@ -179,6 +183,11 @@ class Tracks:
     def save(self, path: str | os.PathLike[str]) -> None:
         """Write ``tracks.npz``."""
         save_tracks(path, self)
+
+
+def bounds_of(tracks: Tracks) -> VideoBounds:
+    """The bounds of the clip that tracks belong to. Those with a horizon have fewer rows than it has frames."""
+    return VideoBounds.of_result(tracks.meta, tracks.meta.get("clip_frames", len(tracks.xy)), tracks.frame_size)
 
 
 def source_frames(meta: dict[str, Any], frames: int) -> np.ndarray:

@@ -17,6 +17,7 @@ import numpy as np
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import sha256_of
 from everypoint.base.artifacts.read_errors import is_transient
+from everypoint.base.numerics.bounds import VideoBounds
 from everypoint.errors import ArtifactError, some
 
 SAME_TIME = 0.002  # s; some containers count in milliseconds
@@ -107,6 +108,11 @@ class VideoMeta:
     def original_size(self) -> tuple[int, int]:
         """Size (H, W) of the source."""
         return self.original_height, self.original_width
+
+    @property
+    def bounds(self) -> VideoBounds:
+        """Validates frame numbers and points of this video."""
+        return VideoBounds(self.name, self.frames, self.original_size)
 
     @property
     def used_range(self) -> range:

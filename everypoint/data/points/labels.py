@@ -17,7 +17,7 @@ from everypoint.base.artifacts.points import NO_RANGE, Role
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.sections import FramesOptions
 from everypoint.data.points.numbers import MISSING, Numbers
-from everypoint.data.points.query_rows import Rows, check_scale, frame_of, label_of
+from everypoint.data.points.query_rows import Rows, frame_of, label_of
 from everypoint.data.points.table import Sheet, Table
 from everypoint.data.points.visibility import Status, Visibility
 from everypoint.data.video.decoding.ffmpeg import header_of
@@ -157,7 +157,7 @@ class Collected:
         """
         given = np.asarray(self._values).reshape(-1, 6)
         values = self._chosen(given)
-        check_scale(self._source.name, values[values[:, 4] > 0, 2:4] / pixel, self._source.meta)
+        self._source.meta.bounds.check_scale(self._source.name, values[values[:, 4] > 0, 2:4] / pixel)
         values[:, 2:4] = geometry.index_to_raster(values[:, 2:4] / pixel)
         values = values[self._inside(values[:, 2:4], values[:, 4] > 0)]
         values = values[np.isin(values[:, 0], values[values[:, 4] > 0, 0])]

@@ -23,7 +23,6 @@ from everypoint.errors import InputError
 
 log = logging.getLogger(__name__)
 
-CORNER = 1 / 30  # of the frame; positions in inches or centimetres of a print end up there
 _ESCAPED = re.compile(r"'+[=+@-]")
 
 
@@ -163,18 +162,6 @@ def text_in(cell: str) -> str:
     return text[1:] if _ESCAPED.match(text) else text
 
 
-def check_scale(name: str, xy: np.ndarray, meta: VideoMeta) -> None:
-    """Refuse positions [N, 2] that all lie in the first pixel, and warn of those that all lie near it."""
-    height, width = meta.original_size
-    if (xy % 1).any() and xy.max() <= 1:
-        why = "all points lie in the first pixel, so x and y seem to go from 0 to 1"
-        raise InputError(
-            f"{name} cannot be used", why, f"multiply x by {width} and y by {height}, or convert their unit"
-        )
-    if (xy % 1).any() and (xy <= CORNER * max(width, height)).all():
-        log.warning("%s: all points lie in the upper left corner; are x and y in another unit than pixels?", name)
-
-
 def check_rows(table: Table, rows: Rows, meta: VideoMeta, last: int | None) -> None:
     """Raise :class:`InputError` for rows that do not fit the video or each other."""
     if not rows.ids:
@@ -187,7 +174,7 @@ def check_rows(table: Table, rows: Rows, meta: VideoMeta, last: int | None) -> N
     outside = rows.visible & ~((rows.x >= 0) & (rows.x <= width) & (rows.y >= 0) & (rows.y <= height))
     for k in np.flatnonzero(outside)[:1]:
         raise outside_frame(f"line {rows.line[k]} of {table.name} is wrong", rows.x[k], rows.y[k], meta)
-    check_scale(table.name, np.column_stack([rows.x, rows.y])[rows.visible], meta)
+    meta.bounds.check_scale(table.name, np.column_stack([rows.x, rows.y])[rows.visible])
     order = np.lexsort((rows.t, rows.track))
     same = (np.diff(rows.track[order]) == 0) & (np.diff(rows.t[order]) == 0)
     if same.any():

@@ -1,6 +1,5 @@
 """Checks the arguments of the Python interface: points, grids, masks, labels, marks and devices."""
 
-import logging
 import os
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -16,7 +15,6 @@ from everypoint.base.numerics.conversion import to_numpy
 from everypoint.config.load import checked
 from everypoint.config.sections import QueryOptions, refuse_ignored_queries
 from everypoint.data.points.python_tables import TABLE_NAME, csv_of, in_order
-from everypoint.data.points.query_rows import check_scale
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import ConfigError, InputError, nearest
 from everypoint.pipeline.clip.footage import Footage
@@ -34,8 +32,6 @@ if TYPE_CHECKING:
 DEVICES = ("auto", "cpu", "cuda")
 Points = ArrayLike | Mapping[str, Any] | Sequence[Mapping[str, Any]] | str | os.PathLike[str] | None
 Marks = Mapping[Any, Sequence[Sequence[float]]] | Sequence[Sequence[float]] | str | os.PathLike[str] | None
-
-logger = logging.getLogger(__name__)
 
 
 def asked_points(
@@ -59,7 +55,7 @@ def asked_points(
     if sampling and (points is not None or corrections is not None):
         raise InputError(f"{min(sampling)} cannot be combined with points or corrections", cure="leave one of them out")
     if points is None:
-        options = _grid_options(grid, query_frame, refill, sampling)
+        options = _grid_options(grid, meta.bounds.frame(query_frame), refill, sampling)
         objects = objects if mask is None else None
         request = place_points(footage.frames, meta, options, asked_masks(footage, mask), objects, footage.config.seed)
     elif refill:
@@ -82,17 +78,9 @@ def _request_of_rows(points: Any, ids: Sequence[str] | None, meta: VideoMeta) ->
     """The request of rows (t, x, y), or of a dictionary of them by name."""
     if isinstance(points, Mapping):
         points, ids = list(points.values()), list(points) if ids is None else ids
-    queries = _checked_points(list(map(in_order, points)) if isinstance(points, list) else points, meta)
-    _check_unit("these points", queries[:, 1:], meta)
+    queries = meta.bounds.queries(list(map(in_order, points)) if isinstance(points, list) else points)
+    meta.bounds.check_unit("these points", queries[:, 1:])
     return QuerySet(queries, _checked_ids(ids, len(queries)))
-
-
-def _check_unit(name: str, xy: np.ndarray, meta: VideoMeta) -> None:
-    """Refuse positions [N, 2] that go from 0 to 1. A single one gets a warning, since it may mean the first pixel."""
-    if len(xy) and (xy == xy[0]).all() and xy.max() < 1 and xy.min() > 0:
-        logger.warning("(%g, %g) lies in the first pixel; x and y are pixels, and do not go from 0 to 1", *xy[0])
-    else:
-        check_scale(name, xy, meta)
 
 
 def asked_objects(meta: VideoMeta, entry: Entry | None, marks: Marks, masks: Any) -> list[Marked]:
@@ -123,7 +111,7 @@ def asked_objects(meta: VideoMeta, entry: Entry | None, marks: Marks, masks: Any
             positions += [[x, y], rest] if len(rest) == 2 else [[x, y]]
             more: list[Any] = [True, *rest] if len(rest) == 2 else list(map(bool, rest))
             rows.append(Mark(str(name), meta.start + meta.stride * int(t), x, y, *more))
-    _check_unit("these marks", np.array(positions), meta)
+    meta.bounds.check_unit("these marks", np.array(positions))
     return marked_objects(rows, masks, meta, entry)
 
 
@@ -131,7 +119,8 @@ def _grid_options(grid: int | None, query_frame: int, refill: bool | int, sampli
     given = {"grid": grid, "query_frame": query_frame, "max_points": None if isinstance(refill, bool) else refill}
     given |= {"refill": True} if refill else {"max_points": None}
     given |= sampling
-    options = checked(QueryOptions, {key: value for key, value in given.items() if value is not None}, "track")
+    plain = {key: to_numpy(value).tolist() for key, value in given.items() if value is not None}
+    options = checked(QueryOptions, plain, "track")
     refuse_ignored_queries(dict(options), "track")
     return options
 
@@ -144,32 +133,12 @@ def checked_device(device: str | torch.device) -> str:
     return name
 
 
-def _checked_points(points: ArrayLike, meta: VideoMeta) -> np.ndarray:
-    """Queries float32 [N, 3]; raises :class:`InputError` for the first that is not a point of the video."""
-    try:
-        queries = to_numpy(points).astype(np.float64)
-    except (TypeError, ValueError) as error:
-        raise InputError("points are not rows of numbers", "each must be (t, x, y)") from error
-    if not queries.size:
-        return np.zeros((0, 3), np.float32)
-    if queries.ndim != 2 or queries.shape[1] != 3:
-        raise InputError(f"points have the shape {list(queries.shape)}", "each must be (t, x, y)")
-    t, x, y = queries.T
-    inside = (t >= 0) & (t < meta.frames) & (t == np.floor(t))
-    inside &= (x >= 0) & (x <= meta.original_width) & (y >= 0) & (y <= meta.original_height)  # False for NaN
-    if not inside.all():
-        wrong = ", ".join(f"{value:g}" for value in queries[inside.argmin()])
-        size = f"{meta.frames} frames of {meta.original_width}x{meta.original_height} pixels"
-        raise InputError(f"point ({wrong}) is not in the video", f"t, x, y must lie in its {size}")
-    return queries.astype(np.float32)
-
-
 def _check_corrections(corrections: Corrections, count: int, meta: VideoMeta) -> None:
     """Raise :class:`InputError` for a correction outside the video, or of a point that does not exist."""
     column, places, visible, _ = corrections
     places = np.array(places, np.float64)
     places[~np.asarray(visible), 1:] = 0  # where a point is hidden, only the frame counts
-    _checked_points(places, meta)
+    meta.bounds.queries(places)
     until = corrections.ranges()
     if until.shape != column.shape or ((until != NO_RANGE) & ((visible > 0) | (until < places[:, 0]))).any():
         raise InputError("the corrections' until is wrong", "it must be -1, or the last frame of an occlusion")

@@ -392,7 +392,8 @@ class Clip:
         else:
             if frame is None and isinstance(image, (str, os.PathLike)):
                 image = in_use(by_name([Path(image)], self.meta, self.entry), self.meta)
-            given = read_annotations(image if isinstance(image, Mapping) else {frame or 0: image}, self.meta, mask=mask)
+            frame = 0 if frame is None else self.meta.bounds.frame(frame)
+            given = read_annotations(image if isinstance(image, Mapping) else {frame: image}, self.meta, mask=mask)
         passed = {"warp": warp, "shading": shading, "mask_method": mask_method}
         changes = {key: value for key, value in passed.items() if value is not None}
         options = checked(PaintOptions, self.footage.config.paint.model_dump() | changes, "propagate")

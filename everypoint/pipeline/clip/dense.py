@@ -12,6 +12,7 @@ from everypoint.base.artifacts.memory import free_memory
 from everypoint.base.artifacts.stored_dense import Dense
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.base.host.progress import amount, counted
+from everypoint.base.numerics.bounds import as_numbers
 from everypoint.base.track_arrays import batches
 from everypoint.config.cost import POINTS_AT_ONCE
 from everypoint.config.trackers import ImportedPreset
@@ -35,7 +36,8 @@ def dense_tracks(tracker: ClipTracker, model: VideoModel | WindowedModel | Path,
     A path is that of a published or imported checkpoint.
     """
     meta = tracker.meta
-    cells = _cells(meta, frame, cell)
+    frame, cell = meta.bounds.frame(frame), _checked_cell(cell)
+    cells = _cells(meta, cell)
     if (needed := DENSE_PEAK_BYTES * meta.frames * math.prod(cells)) > (free := free_memory()):
         cure = f"set cell to {math.ceil(cell * math.sqrt(needed / max(free, 1)))}, or use fewer frames"
         raise ResourceError(f"the dense tracks of {meta.name} need {amount(needed)}", f"{amount(free)} are free", cure)
@@ -60,18 +62,21 @@ def dense_tracks(tracker: ClipTracker, model: VideoModel | WindowedModel | Path,
 
 def dense_depth(model: VideoModel | WindowedModel, meta: VideoMeta, frame: int, cell: int) -> np.ndarray:
     """The depths float32 [H, W] of a frame's tracks in that frame, interpolated between cells of ``cell`` px."""
-    cells = _cells(meta, frame, cell)
-    single, t = model_at(model, frame)
+    cells = _cells(meta, _checked_cell(cell))
+    single, t = model_at(model, meta.bounds.frame(frame))
     queries = queries_to_index(_queries(meta, t, cells), meta.original_size, single.frame_size)
     return cv2.resize(model_depths(single, queries, range(t, t + 1)).reshape(cells), meta.original_size[::-1])
 
 
-def _cells(meta: VideoMeta, frame: int, cell: int) -> tuple[int, int]:
-    """The rows and columns of cells of ``cell`` px in an original frame. Validates both arguments."""
-    if not isinstance(frame, (int, np.integer)) or not 0 <= frame < meta.frames:
-        raise InputError(f"{meta.name} has no frame {frame}", f"it has {meta.frames} frames")
-    if not isinstance(cell, (int, np.integer)) or cell < 1:
+def _checked_cell(cell: int) -> int:
+    number = as_numbers(cell)
+    if number is None or number.size != 1 or not (number.item() >= 1 and number.item().is_integer()):
         raise InputError(f"cell must be a positive whole number of pixels, not {cell!r}")
+    return int(number.item())
+
+
+def _cells(meta: VideoMeta, cell: int) -> tuple[int, int]:
+    """The rows and columns of cells of ``cell`` px in an original frame."""
     return max(1, meta.original_height // cell), max(1, meta.original_width // cell)
 
 

@@ -22,8 +22,7 @@ def asked_masks(footage: Footage, mask: Any) -> Masks:
     if isinstance(mask, (str, os.PathLike)) and os.path.isdir(mask):
         return masks_of(Path(mask), footage.entry, footage.meta)
     if isinstance(mask, Mapping):
-        if wrong := [t for t in mask if t not in frames]:
-            raise InputError(f"there is a mask for frame {wrong[0]!r}", f"the {len(frames)} in use are counted from 0")
+        mask = footage.meta.bounds.by_frame(mask)
         return lambda t: foreground(mask[t]) if t in mask else np.zeros((1, 1), bool)
     images = _images_in(mask)
     if len(images) == 1:

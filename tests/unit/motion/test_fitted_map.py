@@ -4,6 +4,7 @@ import pytest
 import torch
 
 import everypoint
+from everypoint.base.numerics.bounds import VideoBounds
 from everypoint.config.reading.checking import deep_merge
 from everypoint.errors import InputError
 from everypoint.motion.fitted_map import FittedMap
@@ -48,7 +49,7 @@ def test_an_enlarged_clip_maps_in_its_own_pixels(name):
 @pytest.mark.parametrize("name", ["omnimotion", "omnimotion-depth", "cadex"])
 def test_a_model_of_matches_maps_as_it_tracks(name):
     network, points = trainer_of(name).model, POINTS / 3
-    fitted = FittedMap(network, network.frame_size)
+    fitted = FittedMap(network, VideoBounds("clip", network.frames, network.frame_size))
     tracks = model_tracks(network, torch.column_stack([torch.zeros(60), points - 0.5]).numpy()).tracks
     mapped = fitted.map(points, 0, 3, None, choose_depth=True)
     assert (mapped - 0.5 - torch.tensor(tracks[3])).abs().max() < 0.01

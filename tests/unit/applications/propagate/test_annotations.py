@@ -8,11 +8,12 @@ import pytest
 from PIL import Image
 
 from everypoint.applications.propagate.annotations import PALETTE, read_annotations
+from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.video.sidecars import read_mask
 from everypoint.errors import InputError
 from tests.unit.supervision.long_tracks import made
 
-META = SimpleNamespace(name="clip", frames=10, start=4, stride=2, original_size=made.SIZE, pixel_aspect=1.0)
+META = VideoMeta("clip", "clip", "", 25.0, 10, *made.SIZE, *made.SIZE, start=4, stride=2)
 TWO = np.zeros(made.SIZE, np.uint8)
 TWO[7:33, 9:41], TWO[41:57, 47:81] = 1, 2
 ONE = np.uint8(TWO > 0)

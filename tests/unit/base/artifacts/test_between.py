@@ -37,5 +37,5 @@ def test_a_query_outside_the_range_becomes_the_nearest_visible_position():
 
 @pytest.mark.parametrize(("first", "last"), [(-1, 3), (4, 3), (0, 8)])
 def test_frames_that_the_tracks_lack_are_refused(first, last):
-    with pytest.raises(InputError, match="they have 8 frames"):
+    with pytest.raises(InputError, match="its 8 frames in use are 0 to 7|the earlier frame first"):
         tracks_with().between(first, last)
