@@ -61,7 +61,7 @@ def _content_of(model: VideoModel) -> dict[str, Any]:
         "state": _on_host(model.state_without_pictures()),
     }
     if model.video is not None:
-        content |= {"video": model.video.as_key | {"source": "", "warnings": []}, "preset": model.preset}
+        content |= {"video": model.video.for_models, "preset": model.preset}
     if model.inference is not None:
         content["inference"] = json.dumps(model.inference, sort_keys=True)
     if model.warnings:

@@ -64,13 +64,36 @@ def test_a_saved_model_answers_alone_and_with_its_video(model, tmp_path, caplog)
     assert np.array_equal(everypoint.track(FRAMES, POINTS, checkpoint=path).xy, model.track(POINTS).xy)
     everypoint.load_model(path, FRAMES ^ 1)  # as a copy in another format
     assert not caplog.text
-    with pytest.raises(InputError, match="is not a model of .* agree with the optical flow"):
+    with pytest.raises(InputError, match="is not a model of .* which show other things"):
         everypoint.load_model(path, FRAMES[::-1])
     with pytest.raises(InputError, match="10 frames of 96x64, not 5 of 96x64"):
         everypoint.track(FRAMES[:5], POINTS, checkpoint=path)
     path.write_bytes(path.read_bytes()[:500])
     with pytest.raises(InputError, match="is not a model of everypoint"):
         everypoint.load_model(path)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("start", [0, 2])
+def test_a_model_answers_only_for_its_own_range(start, tmp_path):
+    """The camera pans steadily, so the model's tracks agree with most of the flow in every range."""
+    write_mp4(video := tmp_path / "clip.mp4", FRAMES, 25.0)
+    (folder := tmp_path / "images").mkdir()
+    for t, frame in enumerate(FRAMES):
+        cv2.imwrite(str(folder / f"{t}.jpg"), frame[..., ::-1])
+    (fitted := fit(video, options={"features": None}, start=start, max_frames=4)).save(path := tmp_path / "model.pt")
+    own = FRAMES[start : start + 4]
+    write_mp4(excerpt := tmp_path / "excerpt.mp4", own, 25.0, crf=28)
+    for same in (video, folder, FRAMES, own, list(own), excerpt):
+        found = everypoint.load_model(path, same).track(POINTS[:2], refine=False)
+        assert np.array_equal(found.xy, fitted.track(POINTS[:2], refine=False).xy)
+    for whole in (video, folder, FRAMES):
+        for other in ({"start": start + 1}, {"stride": 2}):
+            with pytest.raises(InputError, match=f"fitted to frames {start} to {start + 3}, not to frames"):
+                everypoint.open_clip(whole, checkpoint=path, **other)
+    for other in (FRAMES[start + 1 : start + 5], FRAMES[6:], FRAMES[1:]):
+        with pytest.raises(InputError, match="which show other things"):
+            everypoint.load_model(path, other)
 
 
 @pytest.mark.slow

@@ -32,6 +32,7 @@ _OPTIONAL = {
     "title": "",
     "interruptions": [],
     "crop": [],
+    "signature": [],
 }
 _SELECTION = {"channel": None, "plane": None}
 _OF_CAPTURE = {"slowdown": 1.0, "repeats": [], "converted_rate": False, "time_conflict": ""}  # see .times
@@ -82,6 +83,7 @@ class VideoMeta:
     crop: list[int] = field(default_factory=list)  # pixels that the container removes: top, bottom, left and right
     channel: int | None = None  # the option frames.channel
     plane: int | None = None  # the option frames.plane
+    signature: list[str] = field(default_factory=list, repr=False, compare=False)  # see data.video.signature
 
     def as_json(self) -> dict[str, Any]:
         """Its fields, without the optional ones that are unset, so that the keys of stored results stay the same."""
@@ -91,7 +93,13 @@ class VideoMeta:
     @property
     def as_key(self) -> dict[str, Any]:
         """The fields that a result may depend on."""
-        return {name: value for name, value in self.as_json().items() if name not in ("title", *_OF_CAPTURE)}
+        ignored = "title", "signature", *_OF_CAPTURE
+        return {name: value for name, value in self.as_json().items() if name not in ignored}
+
+    @property
+    def for_models(self) -> dict[str, Any]:
+        """What a model's file records of its video."""
+        return self.as_key | {"source": "", "warnings": []} | ({"signature": self.signature} if self.signature else {})
 
     @property
     def readable_name(self) -> str:

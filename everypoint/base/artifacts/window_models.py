@@ -42,8 +42,7 @@ def save_windows(
     path: Path, models: Sequence[Path], video: VideoMeta, features: dict[str, Any] | None, warnings: Sequence[str] = ()
 ) -> None:
     """Write an archive of model files, which are named by :func:`name_of`. Equal files give equal bytes."""
-    described = video.as_key | {"source": "", "warnings": []}
-    index = {"schema_version": SCHEMA_VERSION, "video": described, "features": features}
+    index = {"schema_version": SCHEMA_VERSION, "video": video.for_models, "features": features}
     index |= {"warnings": list(warnings)} if warnings else {}
 
     def write(file: BinaryIO) -> None:

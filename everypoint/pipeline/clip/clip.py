@@ -17,7 +17,7 @@ from everypoint.base.artifacts import stored_tracks
 from everypoint.base.artifacts.flows import FlowStore
 from everypoint.base.artifacts.memory import free_memory
 from everypoint.base.artifacts.points import Corrections
-from everypoint.base.artifacts.video import VideoMeta, hashes_conflict
+from everypoint.base.artifacts.video import VideoMeta
 from everypoint.base.numerics.modes import default_modes
 from everypoint.base.track_arrays import TracksWithError
 from everypoint.config.applications.measure import Lens
@@ -195,16 +195,12 @@ class Clip:
 
         ``blank``: the frames are placeholders, for a model without its video.
         """
-        from everypoint.pipeline.clip.models import check_frames, check_motion
+        from everypoint.pipeline.clip.models import check_video
 
-        check_frames(saved, footage.meta)
+        check_video(saved, footage)
         if not blank:
             saved.model.restore_luma(footage.frames)
-        clip = cls.of(footage, saved.name, saved.preset, model=saved.model, reuse=reuse)
-        if hashes_conflict(saved.meta.source_hash, footage.meta.source_hash):  # it may be a copy in another format
-            middle = footage.meta.frames // 2
-            check_motion(saved, footage, clip.unrefined.track(grid=16, query_frame=middle, geometry=False))
-        return clip
+        return cls.of(footage, saved.name, saved.preset, model=saved.model, reuse=reuse)
 
     @functools.cached_property
     def unrefined(self) -> Clip:

@@ -2,7 +2,8 @@
 
 import contextlib
 import logging
-from collections.abc import Mapping
+import os
+from collections.abc import Mapping, Sized
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -11,8 +12,7 @@ import numpy as np
 
 from everypoint.base.artifacts.runs.fit_link import visible_path
 from everypoint.base.artifacts.runs.stopped_fits import last_checkpoint, latest_stopped
-from everypoint.base.artifacts.stored_tracks import Tracks
-from everypoint.base.artifacts.video import VideoMeta, hashes_conflict, load_meta
+from everypoint.base.artifacts.video import VideoMeta, digest_of, hashes_conflict, load_meta
 from everypoint.base.artifacts.weights import is_model_file
 from everypoint.config.base import method_from
 from everypoint.config.features import FeatureMethod, ResNet
@@ -21,10 +21,13 @@ from everypoint.config.presets import existing_options, load_preset, preset_name
 from everypoint.config.reading.checking import checked, deep_merge
 from everypoint.config.trackers import ModelPreset
 from everypoint.config.variants import runs_of
-from everypoint.correspondences.flow.agreement import FlowReference
+from everypoint.data.video import signature
 from everypoint.data.video.decoding.decode import STILL_FPS
+from everypoint.data.video.decoding.ranges import size_of
+from everypoint.data.video.sources.identity import RangeHash
+from everypoint.data.video.sources.listed_clip import ListedClip
+from everypoint.data.video.sources.recording import entry_at, is_recording
 from everypoint.errors import ArtifactError, InputError
-from everypoint.geometry import raster_to_index, scale_raster
 from everypoint.motion.files import load_model
 from everypoint.motion.model import VideoModel
 from everypoint.motion.windows import WindowedModel
@@ -34,6 +37,7 @@ from everypoint.pipeline.clip.runs import is_results, results_around
 from everypoint.pipeline.jobs.device import torch_device
 
 RESIZED = "resized"  # beside the options of inference: the frames had an exact size
+FROM_THE_START = 0, 1  # start and stride
 
 logger = logging.getLogger(__name__)
 
@@ -106,26 +110,32 @@ def stored_options(preset: ModelPreset, footage: Footage) -> dict[str, Any]:
 
 def footage_for(saved: Saved, video: Video, fps: float, frames: Mapping[str, Any]) -> Footage:
     """The frames of a video that a model was fitted to, unless ``frames`` has other options."""
-    own = {} if is_results(video) else frames_options(saved.meta, resized=saved.resized)
-    footage = open_footage(video, fps, own | changed(frames), "open_clip", saved.preset)
-    check_frames(saved, footage.meta)
+    footage = open_footage(video, fps, _options_of_fit(saved, video) | changed(frames), "open_clip", saved.preset)
+    _check_range(saved, footage)
     is_same = not hashes_conflict(saved.meta.source_hash, footage.meta.source_hash)
     if is_same and saved.model.inference and not changed(frames):  # the fit may have had another threshold for cuts
         return replace(footage, meta=replace(footage.meta, cuts=saved.meta.cuts))
     return footage
 
 
-def check_motion(saved: Saved, footage: Footage, tracks: Tracks) -> None:
-    """Raise :class:`InputError` if a model's own ``tracks`` contradict a video that has another hash than its own."""
-    meta = footage.meta
-    xy = raster_to_index(scale_raster(tracks.xy, meta.original_size, meta.size))
-    agreement = FlowReference(footage.frames, meta.cuts).compare(xy, tracks.visible)
-    if agreement.contradicted:
-        why = f"it was fitted to {saved.meta.name}, and only {agreement.describe()}"
-        raise InputError(f"{saved.path} is not a model of {meta.name}", why, "use that video, or fit the model again")
-    if not agreement.confirmed:  # a video without motion shows nothing
-        names = saved.path, saved.meta.name, meta.name
-        logger.warning("%s was fitted to %s, whose content differs from that of %s", *names)
+def _options_of_fit(saved: Saved, video: Video) -> dict[str, Any]:
+    """The options that select a model's frames in its whole video, or in one that consists of them alone."""
+    if is_results(video):
+        return {}
+    meta = saved.meta
+    if isinstance(video, ListedClip):
+        meta = replace(meta, start=max(0, meta.start - (video.entry.listing.episode_start or 0)))
+    elif _range_of(meta) != FROM_THE_START and _count_frames(video) == meta.frames:
+        meta = replace(meta, start=0, stride=1)
+    return frames_options(meta, resized=saved.resized)
+
+
+def _count_frames(video: Video) -> int | None:
+    """The number of frames of a whole video; None if only reading it would tell."""
+    if isinstance(video, (str, os.PathLike)) or is_recording(video):
+        size = size_of(entry_at(video))
+        return size.frames if size else None
+    return len(video) if isinstance(video, Sized) else None
 
 
 def blank_footage(saved: Saved) -> Footage:
@@ -134,10 +144,45 @@ def blank_footage(saved: Saved) -> Footage:
     return Footage(np.broadcast_to(np.zeros((), np.uint8), (meta.frames, *meta.size, 3)), meta, resized=saved.resized)
 
 
-def check_frames(saved: Saved, meta: VideoMeta) -> None:
-    """Raise :class:`InputError` unless a model has as many frames as a video, of the same size."""
-    own = saved.meta
+def check_video(saved: Saved, footage: Footage) -> None:
+    """Raise :class:`InputError` unless a model was fitted to these frames, or to a copy of them in another format."""
+    _check_range(saved, footage)
+    own, meta = saved.meta, footage.meta
+    if not own.source_hash or digest_of(own.source_hash) == digest_of(meta.source_hash):
+        return
+    verdict = signature.compare(own, footage.frames)
+    if verdict == "other":
+        raise _other_video(saved, meta, f"it was fitted to {_frames_text(own)} of {own.name}, which show other things")
+    if verdict == "unknown" and hashes_conflict(own.source_hash, meta.source_hash):
+        raise _other_video(saved, meta, f"it was fitted to {own.name}, and cannot recognise a copy of that")
+    if verdict == "still":
+        logger.warning("%s was fitted to %s, whose content differs from that of %s", saved.path, own.name, meta.name)
+
+
+def _check_range(saved: Saved, footage: Footage) -> None:
+    """Raise :class:`InputError` unless the frames have a model's count and size, and its place in their source."""
+    own, meta = saved.meta, footage.meta
+    is_same_file = own.source_hash == meta.source_hash and not isinstance(footage.source, np.ndarray)
+    is_excerpt = _range_of(meta) == FROM_THE_START and not is_same_file
+    has_same_packets = RangeHash.parse(own.source_hash) and digest_of(own.source_hash) == digest_of(meta.source_hash)
+    has_moved = (
+        has_same_packets and own.stride == meta.stride
+    )  # a listed range, after the start of its file was cut off
     if (meta.frames, meta.size) != (own.frames, own.size):
         why = f"it has {own.frames} frames of {own.width}x{own.height}, not {meta.frames} of {meta.width}x{meta.height}"
-        cure = "use the video and frames that it was fitted to, or fit it again"
-        raise InputError(f"{saved.path} is not a model of {meta.name}", why, cure)
+        raise _other_video(saved, meta, why)
+    if own.source_hash and _range_of(own) != _range_of(meta) and not (is_excerpt or has_moved):
+        raise _other_video(saved, meta, f"it was fitted to {_frames_text(own)}, not to {_frames_text(meta)}")
+
+
+def _range_of(meta: VideoMeta) -> tuple[int, int]:
+    return meta.start, meta.stride
+
+
+def _frames_text(meta: VideoMeta) -> str:
+    return f"frames {meta.start} to {meta.used_range[-1]}" + f" in steps of {meta.stride}" * (meta.stride > 1)
+
+
+def _other_video(saved: Saved, meta: VideoMeta, why: str) -> InputError:
+    cure = "pass the whole video that it was fitted to, without start and stride, or fit another model"
+    return InputError(f"{saved.path} is not a model of {meta.name}", why, cure)

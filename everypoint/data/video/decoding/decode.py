@@ -33,6 +33,7 @@ from everypoint.data.video.decoding.seek import decode_from
 from everypoint.data.video.decoding.stills import STILL_FPS, Stills, check_selection, is_stills, open_stills
 from everypoint.data.video.memory import SHORTEN, GrowingFrames, check_fits
 from everypoint.data.video.paths import UNREADABLE, shown, source_name
+from everypoint.data.video.signature import SignatureRecorder
 from everypoint.data.video.sizes import MAX_FRAMES, chosen_frames, working_size
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.growth import has_only_grown, snapshot_of
@@ -124,6 +125,7 @@ class Seen(NamedTuple):
     interruptions: list[list[int]]
     bars: BarDetector
     repeats: RepeatDetector
+    samples: SignatureRecorder
 
 
 def _pass_on(
@@ -132,6 +134,7 @@ def _pass_on(
     """Hand every frame at working size to ``keep``."""
     detector = None if options.on_cut == "ignore" else CutDetector()
     size, count, bars, repeats = (0, 0), 0, BarDetector(), RepeatDetector()
+    samples = SignatureRecorder()
     for frame in frames:
         if count == MAX_FRAMES:
             raise too_many(entry)
@@ -144,12 +147,13 @@ def _pass_on(
             detector.add(small)
         bars.add(small)
         repeats.add(small)
+        samples.add(small)
         keep(small)
         count += 1
     if detector is None:
-        return Seen(count, size, [], [], bars, repeats)
+        return Seen(count, size, [], [], bars, repeats, samples)
     threshold = options.cut_threshold
-    return Seen(count, size, detector.cuts(threshold), detector.interruptions(threshold), bars, repeats)
+    return Seen(count, size, detector.cuts(threshold), detector.interruptions(threshold), bars, repeats, samples)
 
 
 def _described(
@@ -196,6 +200,7 @@ def _described(
         title=entry.title,
         repeats=[options.start + t * options.stride for t in repeats],
         converted_rate=is_converted,
+        signature=seen.samples.signature(options.start, options.stride) if seen else [],
     )
 
 
