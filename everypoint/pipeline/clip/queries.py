@@ -1,5 +1,6 @@
 """Where queries lie: on a grid or at random, inside a mask or on objects, and where a grid refills or repeats."""
 
+import math
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -17,6 +18,8 @@ from everypoint.geometry import inside_mask
 
 if TYPE_CHECKING:
     from everypoint.applications.segmentation.objects import Objects
+
+MIN_TRACK_FRAMES = 2
 
 Queries = tuple[np.ndarray, np.ndarray, np.ndarray]  # (t, x, y) float32 [N, 3]; ids str [N]; sets str [N]
 Masks = Callable[[int], np.ndarray | None]  # the mask [h, w] of a frame in use; None: the whole frame
@@ -70,6 +73,7 @@ def grid_queries(meta: VideoMeta, count: int, frame: int = 0, mask: np.ndarray |
     """
     if not 0 <= frame < meta.frames:
         raise InputError(f"{meta.name} has no frame {frame} to query", f"{meta.frames} are used", "lower query_frame")
+    _check_positions(meta, math.prod(grid_shape(meta.original_size, count)) * MIN_TRACK_FRAMES)
     points = grid_points(meta.original_size, count)
     if mask is not None:
         points = points[inside_mask(points, mask, meta.original_size)]
@@ -85,6 +89,8 @@ def grid_in_masks(meta: VideoMeta, options: QueryOptions, mask_of: Masks) -> Que
         return grid_queries(meta, options.grid_side, frame)  # which refuses it
     for t in sorted(range(meta.frames), key=lambda t: abs(t - frame)):
         if (mask := mask_of(t)) is None or mask.any():
+            points = math.prod(grid_shape(meta.original_size, options.grid_side)) * (1 if mask is None else mask.mean())
+            _check_positions(meta, round(points) * (options.horizon or meta.frames))
             return grid_queries(meta, options.grid_side, t, mask)
     cure = "give a mask for one of them, or set queries.mask to ignore"
     raise InputError(f"no grid point of {meta.name} lies in its mask", "it marks nothing in the frames in use", cure)
@@ -104,6 +110,7 @@ def grid_on_objects(objects: Objects, options: QueryOptions) -> Queries:
         points = points if len(points) else pixels[len(pixels) // 2 :][:1]
         found.append(np.column_stack([np.full(len(points), t), points]))
     queries = np.concatenate(found).astype(np.float32)
+    _check_positions(objects.meta, len(queries) * (options.horizon or objects.meta.frames))
     return queries, np.array([f"grid-{n}" for n in range(len(queries))]), np.full(len(queries), "grid")
 
 
@@ -148,10 +155,7 @@ def place_points(
     """The points that the options choose: random ones, a repeated grid, or the grid of :func:`place_grid`."""
     if not (options.random or options.every):
         return place_grid(meta, options, mask_of, objects)._replace(horizon=options.horizon or 0)
-    positions = expected_points(options, meta.frames, meta.original_size) * (options.horizon or meta.frames)
-    if positions > MAX_POSITIONS:
-        why = f"they would have {positions:,} positions, and the limit is {MAX_POSITIONS:,}"
-        raise InputError(f"{meta.name} has too many points", why, "choose fewer, or set queries.horizon")
+    _check_positions(meta, expected_points(options, meta.frames, meta.original_size) * (options.horizon or meta.frames))
     if objects is not None and objects.names:
         mask_of = objects.labels
     if options.random:
@@ -162,6 +166,14 @@ def place_points(
     else:
         queries, ids = _repeated_grid(meta, options, mask_of)
     return QuerySet(queries, ids, horizon=options.horizon or 0)
+
+
+def _check_positions(meta: VideoMeta, positions: int) -> None:
+    """Refuse tracks with too many positions, before their queries are allocated."""
+    if positions > MAX_POSITIONS:
+        why = f"they would have {positions:,} positions or more, and the limit is {MAX_POSITIONS:,}"
+        cure = "choose fewer (grid counts the points along the longer side), or set queries.horizon"
+        raise InputError(f"{meta.name} has too many points", why, cure)
 
 
 def expected_points(options: QueryOptions, frames: int, size: tuple[int, int]) -> int:

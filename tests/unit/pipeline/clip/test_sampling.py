@@ -114,3 +114,10 @@ def test_random_points_find_any_motion_in_any_light(motion, light):
 def test_options_that_random_points_ignore_are_refused(option):
     with pytest.raises(EverypointError, match="random replaces it"):
         everypoint.track(np.zeros((3, 32, 32, 3), np.uint8), preset="draft", random=5, **option)
+
+
+@pytest.mark.parametrize("more", [{}, {"mask": np.eye(96, 128)}, {"refill": True}, {"horizon": 2}, {"every": 2}])
+def test_a_huge_grid_is_refused_before_it_is_allocated(more, monkeypatch):
+    monkeypatch.delattr("everypoint.pipeline.clip.queries.grid_points")
+    with pytest.raises(EverypointError, match="too many points: .* the limit is 100,000,000"):
+        everypoint.track(scene(3), grid=100_000, preset="draft", **more)
