@@ -149,7 +149,7 @@ def _tapvid_protocol(dataset: str, methods: list[str]) -> dict[str, Any]:
     from everypoint.config.load import read_yaml
 
     name = Path(dataset).stem.replace("_", "-")
-    if not name.startswith(("tapvid", "robotap")):
+    if not (name.startswith(("tapvid", "robotap")) or _has_pickles(dataset)):
         return {}
     ready = {of: read_yaml(ready_experiments()[of]) for of in ("tapvid", *PAPERS)}
     tables = ready["tapvid"]["table"]["published"]
@@ -165,6 +165,12 @@ def _tapvid_protocol(dataset: str, methods: list[str]) -> dict[str, Any]:
         recipe = {key: value for key, value in ready[method]["variants"]["full"].items() if key != "preset"}
         keys.setdefault("overrides", {})[method] = recipe
     return keys | {"table": {"name": "tapvid", "published": published}}
+
+
+def _has_pickles(dataset: str) -> bool:
+    """Whether a data set is in TAP-Vid's format, whatever it is called."""
+    path = Path(dataset).expanduser()
+    return bool(dataset) and (path.suffix.lower() == ".pkl" or any(path.glob("*.pkl")))
 
 
 def _default_videos() -> str:

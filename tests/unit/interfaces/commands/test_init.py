@@ -116,3 +116,14 @@ def test_the_papers_methods_on_tapvid_get_their_recipes_and_rows(methods, size):
         assert preset_of(config, method).depends() == recipe_of(f"{method}/full").depends()
     rows = {row: scores[0] for paper in config.table.published for row, scores in paper.rows.items()}
     assert (rows["OmniMotion"], rows["CaDeX++"]) == (51.7, 59.4)
+
+
+@pytest.mark.parametrize(
+    ("dataset", "size"), [("kinetics", [256, 256]), ("kinetics/0_of_1.pkl", [256, 256]), (".", None)]
+)
+def test_pickles_get_the_protocol_whatever_they_are_called(dataset, size, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "kinetics").mkdir()
+    (tmp_path / "kinetics/0_of_1.pkl").touch()
+    assert main(["init", "--dataset", dataset]) == 0
+    assert yaml.safe_load((tmp_path / "workflow_config.yaml").read_text()).get("frames", {}).get("resize") == size
