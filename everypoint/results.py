@@ -1,5 +1,6 @@
 """The tracks that users hold: the stored ones, with methods that measure, draw and export them."""
 
+import collections
 import contextlib
 import logging
 import os
@@ -7,6 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Self
 
+import cv2
 import numpy as np
 from numpy.typing import ArrayLike
 
@@ -17,8 +19,8 @@ from everypoint.applications.exports.stmap import save_stmaps
 from everypoint.applications.measure import curves
 from everypoint.applications.measure.plane import Plane, plane_of
 from everypoint.applications.reconstruction import result as stored_geometry
-from everypoint.applications.report.overlay import draw_overlay
-from everypoint.base.artifacts import horizons, stored_dense, stored_tracks
+from everypoint.applications.report.overlay import draw_overlay, overlay_frames
+from everypoint.base.artifacts import atomic, horizons, stored_dense, stored_tracks
 from everypoint.base.artifacts.users_files import writing
 from everypoint.base.numerics.bounds import POSITION, as_points
 from everypoint.base.numerics.conversion import to_numpy
@@ -28,6 +30,9 @@ from everypoint.config.load import checked
 from everypoint.config.sections import OverlayOptions
 from everypoint.errors import InputError
 from everypoint.trackers.next_label import frames_to_label
+
+VIDEO_SUFFIXES = ".mp4", ".m4v", ".mov"  # whose players all read an MP4 file
+PICTURE_SUFFIXES = ".png", ".jpg", ".jpeg"
 
 logger = logging.getLogger(__name__)
 
@@ -153,7 +158,7 @@ class Tracks(stored_tracks.Tracks):
             super().save(path)
 
     def draw(self, path: str | os.PathLike[str], *, overwrite: bool = False, **options: Any) -> None:
-        """Write an H.264 video of the tracks over their frames.
+        """Write an H.264 video of the tracks over their frames, or the last frame as a ``.png`` or ``.jpg`` picture.
 
         ``options`` are those of the section ``overlay`` in docs/config.md. Raises :class:`InputError` without frames.
         ``overwrite`` is as in :meth:`export`.
@@ -163,8 +168,17 @@ class Tracks(stored_tracks.Tracks):
         """
         if self.frames is None:
             raise InputError(f"{path} cannot be drawn", "these tracks come without frames", "track the video again")
+        suffix = os.path.splitext(path)[1].lower()
+        if suffix not in (*VIDEO_SUFFIXES, *PICTURE_SUFFIXES):
+            cure = f"end the name with .mp4 for a video, or with {' or '.join(PICTURE_SUFFIXES)} for a picture"
+            raise InputError(f"{path} cannot be drawn", "that format is not written", cure)
+        drawn = self.frames, horizons.for_display(self), checked(OverlayOptions, options, "draw")
         with writing(path, overwrite=overwrite):
-            draw_overlay(self.frames, horizons.for_display(self), checked(OverlayOptions, options, "draw"), path)
+            if suffix in VIDEO_SUFFIXES:
+                draw_overlay(*drawn, path)
+            else:
+                (picture,) = collections.deque(overlay_frames(*drawn), maxlen=1)
+                atomic.write_bytes(path, cv2.imencode(suffix, picture[..., ::-1])[1].tobytes())
 
     def export(self, kind: str, path: str | os.PathLike[str], *, overwrite: bool = False, **options: Any) -> None:
         """Write the tracks for another program: ``kind`` is a format of docs/export.md.

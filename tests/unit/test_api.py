@@ -12,10 +12,11 @@ import numpy as np
 import pytest
 
 import everypoint
+from everypoint.applications.report.overlay import overlay_frames
 from everypoint.base.artifacts.points import Corrections
 from everypoint.base.artifacts.video import load_frames
 from everypoint.config.presets import load_preset
-from everypoint.config.sections import FramesOptions
+from everypoint.config.sections import FramesOptions, OverlayOptions
 from everypoint.data.scenes import presets
 from everypoint.data.scenes.render import render
 from everypoint.data.scenes.truth import ground_truth
@@ -201,6 +202,16 @@ def test_videos_that_cannot_be_read(images, video, tmp_path):
         shutil.copytree(video, tmp_path / name)
     with pytest.raises(EverypointError, match=" 2 videos; name one, such as"):
         everypoint.track(tmp_path)
+
+
+@pytest.mark.slow
+def test_the_suffix_decides_what_is_drawn(images, tmp_path):
+    tracks = everypoint.track(images, grid=2, preset="chain")
+    tracks.draw(tmp_path / "trails.PNG", trail=4)
+    *_, last = overlay_frames(images, tracks, OverlayOptions(trail=4))
+    assert np.array_equal(cv2.imread(tmp_path / "trails.PNG", cv2.IMREAD_COLOR_RGB), last)
+    with pytest.raises(EverypointError, match="that format is not written"):
+        tracks.draw(tmp_path / "trails.gif")
 
 
 @pytest.mark.slow
