@@ -3,6 +3,7 @@
 import functools
 import hashlib
 import os
+import re
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from pathlib import Path
@@ -26,6 +27,7 @@ from everypoint.data.video.timing.name_clocks import clock_in
 from everypoint.data.video.timing.photos import photos_in
 from everypoint.errors import InputError, some
 
+MAX_PAUSE_STEPS = 10  # a longer pause between two photos suggests that their names are no times
 STILL_FPS = 25.0  # of all videos stored like this
 PICTURE_KINDS = ("hdf5", "parquet")  # of entries that a container stores like this
 _file_hash = cached_per_file(256)(sha256_of)  # once for all ranges of a stack
@@ -119,8 +121,7 @@ class _Images(_Decoded):
             self.notes.append(f"grey images beside its frames are taken for depth, not tracked: {shown(some(depth))}")
         stems = [file.stem for file in files]
         count = suspected_series(stems) if entry.clock == "auto" and not photos.timed_by else 0
-        has_seconds = count and (clock := clock_in(stems, "names")) and clock.resolution <= 1  # such as 17-04-50
-        if count and not has_seconds and not is_one_camera(files):
+        if count and not _have_seconds(stems) and not is_one_camera(files):
             why = f"their names may form {count} series, such as cameras or channels"
             cure = "put each series into a folder of its own; if they are one video, set frames.clock to none"
             raise InputError(f"the images of {entry.name} are ambiguous", why, cure)
@@ -146,6 +147,16 @@ class _Images(_Decoded):
                 self._read(index)
             digest.update(os.fsencode(file.name) + b"\0" + self._hashes[index])
         return digest.hexdigest()
+
+
+def _have_seconds(stems: list[str]) -> bool:
+    """Whether names are times such as ``17-04-50``. Names like ``01_0004`` must advance evenly for that."""
+    clock = clock_in(stems, "names")
+    if clock is None or clock.resolution > 1:
+        return False
+    steps = np.diff(np.sort(clock.seconds))
+    may_be_camera = re.fullmatch(r"\D*\d{1,2}[_-]\d+\D*", stems[0])
+    return not may_be_camera or bool(steps.max() <= MAX_PAUSE_STEPS * np.median(steps))
 
 
 class _Pages(_Decoded):

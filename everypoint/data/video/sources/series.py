@@ -13,6 +13,8 @@ _COUNTS_SERIES = re.compile(rf"(?i:(?<![a-z])(?:(?:{_WORDS})[ _-]?|[cpswz]))$|(?
 _HALF_OF_DAY = re.compile(r"(?<=[0-9])[\s_]?[AP]M(?![A-Za-z])")  # of a clock with twelve hours
 CAMERAS = 4  # at most, if only a last digit tells them apart
 MOST_IMAGES = 0.8  # share of the images that belong to some series
+MAX_CAMERAS = 100  # in a rig whose images start with their camera's number
+COUNTER_DIGITS = 5  # a shorter number may be minutes and seconds, or a fraction of a second
 LIKELY = 8  # series at most that we suspect in a full table of two numbers
 
 Parts = list[str]  # a name: text, number, text, ..., text
@@ -47,7 +49,8 @@ def series_of(stems: Sequence[str]) -> dict[str, list[int]]:
     """The series that images form side by side in time, as indices by their pattern; empty if they are one video.
 
     Series differ in a word (``left_001``), in a number after a word for cameras, channels or places (``cam0_001``,
-    ``t001_c0``), or in a last digit (``specimen_001_0``). A few other images may belong to none.
+    ``t001_c0``), in a last digit (``specimen_001_0``), or in a number before a long counter (``1_00027``). A few other
+    images may belong to none.
 
     >>> series_of(["t1_c0", "t1_c1", "t2_c0", "t2_c1"])
     {'t#_c0': [0, 2], 't#_c1': [1, 3]}
@@ -87,9 +90,23 @@ def suspected_series(stems: Sequence[str]) -> int:
     named = [] if len(stems) < 4 or _one_number(stems) else _by_text(stems)
     if len(named) != 1 or re.search(r"[0-9][.,][0-9]", stems[0]):
         return 0
-    counts = sorted(map(len, _varying(list(named[0].values())).values()))
-    full = len(counts) == 2 and counts[0] * counts[1] == len(stems) and counts[1] != 60  # those are seconds
-    return counts[0] if full and counts[0] <= LIKELY else 0
+    names = list(named[0].values())
+    if len(columns := _varying(names)) != 2:
+        return 0
+    (first, second), counts = columns, sorted(map(len, columns.values()))
+    full = counts[0] * counts[1] == len(stems) and counts[1] != 60  # those are seconds
+    with_gaps = min(map(len, columns[second])) > 2 and _start_again(names, first, second)
+    return counts[0] if (full or with_gaps) and counts[0] <= LIKELY else 0
+
+
+def _start_again(names: list[Parts], first: int, second: int) -> bool:
+    """Whether the number at the place ``second`` repeats its values for each of a few values at the place ``first``."""
+    groups = collections.defaultdict(set)
+    for parts in names:
+        groups[parts[first]].add(parts[second])
+    longest = max(groups.values(), key=len)
+    repeats = all(len(own & longest) >= MOST_IMAGES * len(own) for own in groups.values())
+    return repeats and len(groups) <= min(MAX_CAMERAS, len(longest))
 
 
 def _one_number(stems: Sequence[str]) -> bool:
@@ -120,6 +137,9 @@ def _time_places(names: list[Parts]) -> list[int]:
     if not times:  # such as the planes of several channels
         return sorted(columns, key=lambda place: len(columns[place]))[-1:]
     if len(times) == 2 and text[times[1] - 1] in ("_", "-"):
+        is_counter = all(len(number) >= COUNTER_DIGITS for number in columns[times[1]])
+        if is_counter and _start_again(names, *times) and not text[0] and times[0] == 1:  # such as 1_00027
+            return times[1:]
         moments, digits = len(columns[times[0]]), "".join(sorted(columns[times[1]]))
         cameras = len(columns[times[1]])
         counted = cameras == len(digits) and "012345".find(digits) in (0, 1)

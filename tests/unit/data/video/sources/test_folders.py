@@ -181,3 +181,15 @@ def test_a_missing_time_leaves_a_gap(tmp_path):
     files(tmp_path, *(f"a/t_{t}.png" for t in (0.25, 0.5, 0.75, 1.25)))
     meta = read_frames(only_entry(tmp_path / "a"), AS_IS)[1]
     assert np.multiply(meta.timestamps, meta.fps).tolist() == [0, 1, 2, 4]
+
+
+@pytest.mark.slow_repeats
+@pytest.mark.parametrize("cameras", [[range(12)] * 3, [range(12), [0, 2, 3, 6, 8, 11], [1, 2, 5, 9]]])
+@pytest.mark.parametrize("name", ["{}_{:05}", "{:02}-{:06}", "{}_{:03}", "{:02}_{:04}", "rig{}_{:05}"])
+def test_cameras_with_a_leading_number_are_never_joined(tmp_path, name, cameras):
+    files(tmp_path, *(f"rig/{name.format(camera, t)}.png" for camera, own in enumerate(cameras) for t in own))
+    if name in ("{}_{:05}", "{:02}-{:06}"):
+        assert [len(levels(entry)) for entry in discover(tmp_path)] == list(map(len, cameras))
+    else:
+        with pytest.raises(InputError, match="may form 3 series"):
+            levels(only_entry(tmp_path))
