@@ -33,6 +33,7 @@ class FrameNames:
 
     def __init__(self, entry: Entry | None, count: int = 0) -> None:
         self._entry, self._count = entry, count
+        self.has_source = entry is not None  # otherwise ``count`` may be only the last frame in use
         files = photos_in(entry.path, entry.clock).files if entry and entry.kind == "images" else []
         self._stems = [file.stem for file in files]
         self._by_stem = {stem: frame for frame, stem in enumerate(self._stems)}

@@ -17,13 +17,14 @@ import numpy as np
 from numpy.typing import ArrayLike
 from PIL import Image
 
+from everypoint.base.artifacts import atomic
 from everypoint.base.numerics.conversion import to_numpy
 from everypoint.data.video.decoding import tiff
 from everypoint.data.video.decoding.image_header import DAMAGED, orientation
 from everypoint.data.video.decoding.images import decode_raw
 from everypoint.data.video.decoding.pixels import size_text, turned
 from everypoint.data.video.mask_colours import PALETTE, WHITE, is_blended, packed, plain_colours
-from everypoint.data.video.paths import bytes_of, shown
+from everypoint.data.video.paths import ARRAY_SUFFIXES, bytes_of, shown
 from everypoint.errors import InputError
 from everypoint.geometry import resize_nearest
 
@@ -82,9 +83,9 @@ def read_masks(pictures: Mapping[int, Picture | Stored], size: tuple[int, int], 
     return Masks({frame: ids[np.searchsorted(used, keys.pop(frame))] for frame in list(keys)}, palette)
 
 
-def foreground(picture: Picture | ArrayLike, size: tuple[int, int] | None = None) -> np.ndarray:
+def foreground(picture: Picture | Stored | ArrayLike, size: tuple[int, int] | None = None) -> np.ndarray:
     """Where a mask has any object, bool [H, W]. It is stretched to ``size``, whatever its shape."""
-    found = _keys(read_stored(picture), []) != 0
+    found = _keys(picture if isinstance(picture, Stored) else read_stored(picture), []) != 0
     return resize_nearest(found, size) if size else found
 
 
@@ -117,12 +118,13 @@ def decoded(data: bytes) -> np.ndarray:
 
 def read_stored(picture: Picture | ArrayLike) -> Stored:
     """An image file or an array; raises :class:`InputError` if it is no image."""
-    if isinstance(picture, (str, os.PathLike)):
-        image = _read_file(Path(picture))
+    path = Path(picture) if isinstance(picture, (str, os.PathLike)) else None
+    if path and path.suffix.lower() not in ARRAY_SUFFIXES:
+        image = _read_file(path)
     else:
-        array = to_numpy(picture)
+        array = load_array(path) if path else to_numpy(picture)
         has_channel_first = array.ndim == 3 and len(array) == 1 and array.shape[2] > MAX_CHANNELS
-        image = Stored("the array", array[0] if has_channel_first else array)
+        image = Stored(shown(path.name) if path else "the array", array[0] if has_channel_first else array)
     pixels = image.pixels[..., 0] if image.pixels.shape[2:] == (1,) else image.pixels
     if (
         pixels.dtype.kind not in "buif"
@@ -139,6 +141,18 @@ def read_stored(picture: Picture | ArrayLike) -> Stored:
         scale = 1 / 257 if top > 255 else 255 if top <= 1 and pixels.dtype.kind in "bf" else 1
         pixels = np.nan_to_num(pixels * np.float32(scale)).round().clip(0, 255).astype(np.uint8)
     return image._replace(pixels=pixels)
+
+
+def load_array(path: Path) -> np.ndarray:
+    """The masks in an ``.npy`` file, or in an ``.npz`` file that has one array or one that is named like masks."""
+    cure = "save the masks with numpy.save"
+    if path.suffix.lower() == ".npy":
+        return atomic.load_npy(path, mmap=True, cure=cure)
+    arrays = atomic.load_npz(path, cure=cure)
+    names = [name for name in arrays if len(arrays) == 1 or "mask" in name.lower()]
+    if len(names) != 1:
+        raise InputError(f"{shown(path.name)} has the arrays {shown(', '.join(arrays))}", cure=cure)
+    return arrays[names[0]]
 
 
 def check_shape(image: Stored, size: tuple[int, int], aspect: float) -> None:

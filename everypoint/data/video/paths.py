@@ -11,6 +11,7 @@ import statistics
 from pathlib import Path
 
 from everypoint.data.video.sources.image_kinds import is_depth_of
+from everypoint.data.video.sources.mask_rule import masks_among
 from everypoint.data.video.sources.series import decimal_key, decimal_parts, series_of
 from everypoint.errors import InputError, shown, some
 
@@ -21,6 +22,7 @@ VIDEO_SUFFIXES = frozenset(  # of the formats in everypoint/data/video/decoding/
 )
 TIFF_SUFFIXES = frozenset({".tif", ".tiff", ".btf", ".tf2", ".tf8"})  # of stacks; the last three are BigTIFF
 IMAGE_SUFFIXES = frozenset({".jpg", ".jpeg", ".png", ".bmp", ".tif", ".tiff", ".webp"})
+ARRAY_SUFFIXES = ".npy", ".npz"  # of masks
 UNREADABLE = "if it is still being written, wait until it is finished; otherwise repair it, or move it elsewhere"
 _DIGITS = re.compile(r"[0-9]+")
 
@@ -92,20 +94,29 @@ def is_special(item: os.DirEntry[str]) -> bool:
 def image_files(path: Path) -> list[Path]:
     """The images of a folder in the order of their numbers. As frames, :mod:`.timing.photos` may give them another.
 
-    For an image, they are those of its series (:func:`everypoint.data.video.sources.series.series_of`).
+    For an image, they are those of its series (:func:`everypoint.data.video.sources.series.series_of`). Masks and
+    depth images among them are left out.
     """
     folder = path.parent if path.is_file() else path
-    names = _image_names(folder)
+    names, masks = _frames_and_masks(folder)
     depth = set(_depth_twins(folder, names))
     files = [folder / name for name in in_order(_once(folder, [name for name in names if name not in depth]))]
     if folder == path:
         return files
-    series = series_of([file.stem for file in files]).values()
+    series = series_of([file.stem for file in files]).values() or [range(len(files))] * bool(masks)
     return next(([files[index] for index in indices] for indices in series if files[indices[0]] == path), [])
 
 
-def _image_names(folder: Path) -> list[str]:
-    return [item.name for item in listed(folder) if is_image_name(item.name) and not is_special(item)]
+def masks_in(folder: Path) -> dict[str, list[str]]:
+    """The names of the masks among a folder's frames, by their pattern."""
+    return _frames_and_masks(folder)[1]
+
+
+def _frames_and_masks(folder: Path) -> tuple[list[str], dict[str, list[str]]]:
+    names = [item.name for item in listed(folder) if is_image_name(item.name) and not is_special(item)]
+    masks = masks_among(folder, names)
+    taken = set(itertools.chain(*masks.values()))
+    return [name for name in names if name not in taken], masks
 
 
 def in_order(names: list[str]) -> list[str]:
@@ -118,7 +129,7 @@ def in_order(names: list[str]) -> list[str]:
 
 def depth_twins(folder: Path) -> list[str]:
     """The depth images of a folder that are named like its frames but have another format, in order."""
-    return in_order(_depth_twins(folder, _image_names(folder)))
+    return in_order(_depth_twins(folder, _frames_and_masks(folder)[0]))
 
 
 def _depth_twins(folder: Path, names: list[str]) -> list[str]:

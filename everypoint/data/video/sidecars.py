@@ -5,23 +5,18 @@ They count the stored frames from 0. The frames in use are ``start + stride * k`
 
 from __future__ import annotations
 
-import logging
-from pathlib import Path
-
 import numpy as np
 
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.video.annotations import load_annotations
 from everypoint.data.video.datasets.registry import reader_of, scored_labels
 from everypoint.data.video.frame_names import FrameNames
-from everypoint.data.video.masks import foreground
-from everypoint.data.video.paths import image_files, shown
+from everypoint.data.video.mask_reading import open_masks
+from everypoint.data.video.paths import shown
 from everypoint.data.video.sources.badja import is_joints
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.tapvid import load_item
-from everypoint.errors import InputError, some
-
-log = logging.getLogger(__name__)
+from everypoint.errors import InputError
 
 
 def used_frames(meta: VideoMeta) -> np.ndarray:
@@ -61,15 +56,4 @@ def read_mask(entry: Entry, t: int, size: tuple[int, int]) -> np.ndarray | None:
 
     A single mask image applies to every frame. Returns None if the frame has no mask.
     """
-    path = entry.mask
-    if path is not None and path.is_dir():
-        path = mask_files(FrameNames(entry), path).get(t)
-    return None if path is None else foreground(path, size)
-
-
-def mask_files(names: FrameNames, folder: Path) -> dict[int, Path]:
-    """The masks in a folder by source frame. Those that name none get a warning."""
-    found, others = names.of_files(image_files(folder))
-    if others:
-        log.warning("skipped masks that name no frame: %s", shown(some([file.name for file in others], 3)))
-    return found
+    return None if entry.mask is None else open_masks(entry.mask, FrameNames(entry), size)(t)

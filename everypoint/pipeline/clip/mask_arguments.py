@@ -9,17 +9,18 @@ import numpy as np
 
 from everypoint.base.numerics.conversion import to_numpy
 from everypoint.data.video.masks import MAX_CHANNELS, foreground
+from everypoint.data.video.paths import is_image_name
 from everypoint.errors import InputError
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.queries import Masks, masks_of
 
 
 def asked_masks(footage: Footage, mask: Any) -> Masks:
-    """The masks of a folder, a sequence or a dictionary by frame, or the same image for every frame."""
+    """The masks of a folder, a video, a sequence or a dictionary by frame, or the same image for every frame."""
     frames = range(footage.meta.frames)
     if mask is None:
         return lambda _: None
-    if isinstance(mask, (str, os.PathLike)) and os.path.isdir(mask):
+    if isinstance(mask, (str, os.PathLike)) and (os.path.isdir(mask) or not is_image_name(os.path.basename(mask))):
         return masks_of(Path(mask), footage.entry, footage.meta)
     if isinstance(mask, Mapping):
         mask = footage.meta.bounds.by_frame(mask)

@@ -127,16 +127,14 @@ def masks_of(path: Path | None, entry: Entry | None, meta: VideoMeta, size: tupl
 
     Masks have the ``size`` (H, W), by default that of the working frames.
     """
+    if path is None:
+        return lambda _: None
     from everypoint.data.video.frame_names import FrameNames
-    from everypoint.data.video.masks import foreground
-    from everypoint.data.video.sidecars import mask_files, used_frames
+    from everypoint.data.video.mask_reading import open_masks
 
-    if path is None or not path.is_dir():
-        mask = None if path is None else foreground(path, size or meta.size)
-        return lambda _: mask
-    used = used_frames(meta).tolist()
-    files = mask_files(FrameNames(entry, used[-1] + 1), path)
-    return lambda t: foreground(files[used[t]], size or meta.size) if used[t] in files else np.zeros((1, 1), bool)
+    used = meta.used_range
+    read = open_masks(path, FrameNames(entry, used[-1] + 1), size or meta.size)
+    return lambda t: np.zeros((1, 1), bool) if (mask := read(used[t])) is None else mask
 
 
 def place_grid(meta: VideoMeta, options: QueryOptions, mask_of: Masks, objects: Objects | None = None) -> QuerySet:

@@ -19,7 +19,7 @@ from everypoint.data.points.formats.deeplabcut import surroundings
 from everypoint.data.points.projects import table_of
 from everypoint.data.video.datasets.base import Reader
 from everypoint.data.video.datasets.registry import reader_of, scored_labels
-from everypoint.data.video.paths import shown
+from everypoint.data.video.paths import is_image_name, shown
 from everypoint.data.video.sources.badja import is_joints, read_joints
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
@@ -48,7 +48,7 @@ def default_queries(entry: Entry, meta: VideoMeta, options: QueryOptions) -> Que
     """The grid of a video without queries of its own, inside its mask where it has one."""
     path = entry.mask if options.mask == "auto" else None
     is_later_range = entry.listing.is_range and meta.start > 0
-    if path and path.is_file() and is_later_range:
+    if path and is_image_name(path.name) and is_later_range:
         cure = "if it marks something that moves, give one mask per frame in a folder"
         logger.warning("the mask %s is applied at frame %d of its video; %s", shown(path.name), meta.start, cure)
     mask = None if options.random or options.every else path

@@ -13,7 +13,16 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 
-from everypoint.data.video.paths import IMAGE_SUFFIXES, bytes_of, is_broken, names_in, natural_key, shown
+from everypoint.data.video.paths import (
+    ARRAY_SUFFIXES,
+    IMAGE_SUFFIXES,
+    VIDEO_SUFFIXES,
+    bytes_of,
+    is_broken,
+    names_in,
+    natural_key,
+    shown,
+)
 from everypoint.errors import InputError, MissingPackageError, require
 
 TABLES = (".csv", ".tsv", ".txt")
@@ -25,6 +34,7 @@ LAYERS = "layers.json"  # in a folder NAME.paint
 NO_VIDEO = (
     "no video has their name; what belongs to clip.mp4 is called clip.queries.csv, clip.annotations.npz, clip.mask.png"
 )
+_MASK_SUFFIXES = dict.fromkeys([".png", *sorted(IMAGE_SUFFIXES), *ARRAY_SUFFIXES, *sorted(VIDEO_SUFFIXES)])
 KINDS = {  # attribute of Entry -> what follows the name of the video, the best first
     "annotations": [".annotations.npz"],
     "queries": [f".queries{suffix}" for suffix in (EDITED, *TABLES, SLEAP, *WORKBOOKS)] + [SLEAP],
@@ -32,7 +42,7 @@ KINDS = {  # attribute of Entry -> what follows the name of the video, the best 
     "propagate": [".paint", ".propagate", *(f".propagate{suffix}" for suffix in sorted(IMAGE_SUFFIXES))],
     "objects": [f".objects{suffix}" for suffix in (EDITED, *TABLES, ".json", "", *WORKBOOKS)],
     "drawn_objects": [".objects", *(f".objects{suffix}" for suffix in sorted(IMAGE_SUFFIXES))],
-    "mask": [".mask", *(f".mask{suffix}" for suffix in sorted(IMAGE_SUFFIXES, key=lambda suffix: suffix != ".png"))],
+    "mask": [".mask", *(f".mask{suffix}" for suffix in _MASK_SUFFIXES)],
 }
 
 

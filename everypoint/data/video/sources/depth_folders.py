@@ -1,19 +1,14 @@
 """Leave out folders of depth images, where data sets and depth models put them, so that they are not tracked."""
 
 import collections
-import os
 import re
-from collections.abc import Iterator
 
 from everypoint.data.video.paths import is_image_name
 from everypoint.data.video.sources.folders import AS_DEPTH, Found
 from everypoint.data.video.sources.image_kinds import DEPTH_WORD
-from everypoint.data.video.sources.mask_folders import FRAMES_NAME, LEVELS
-from everypoint.data.video.sources.names import Source
+from everypoint.data.video.sources.mask_folders import FRAMES_NAME, Place, parts_of, places_of
 
 _ONLY_DEPTH = re.compile(rf"{DEPTH_WORD.pattern}([ _-]?(maps?|images?|frames?))?", re.IGNORECASE)
-
-Place = tuple[tuple[str, ...], tuple[str, ...]]  # the parts of a path before and after one of its names
 
 
 def without_depth(found: Found) -> Found:
@@ -22,27 +17,21 @@ def without_depth(found: Found) -> Found:
         return found
     places: dict[Place, set[str]] = collections.defaultdict(set)
     for item in found.sources:
-        for place, name in _places(item):
+        for place, name in places_of(parts_of(item)):
             places[place].add(name)
     has_frames = {place: any(map(FRAMES_NAME.fullmatch, names)) for place, names in places.items()}
     depth = {
         item.relative
         for item in found.sources
         if item.path.is_dir() or (item.kind == "video" and is_image_name(item.path.name))
-        if any(_is_depth(name, places[place], has_frames=has_frames[place]) for place, name in _places(item))
+        for place, name in places_of(parts_of(item))
+        if _is_depth(name, places[place], has_frames=has_frames[place])
     }
     if len(depth) == len(found.sources):
         return found
     result = Found([item for item in found.sources if item.relative not in depth], found.left, found.remarks)
     result.skip(AS_DEPTH, *(item.relative for item in found.sources if item.relative in depth))
     return result
-
-
-def _places(item: Source) -> Iterator[tuple[Place, str]]:
-    """Each of the last names in the path of a source, with the rest of the path. Parallel trees share that rest."""
-    parts = tuple((os.path.splitext(item.relative)[0] if item.kind == "video" else item.relative).split("/"))
-    for index in range(len(parts))[-LEVELS:]:
-        yield (parts[:index], parts[index + 1 :]), parts[index]
 
 
 def _is_depth(name: str, beside: set[str], *, has_frames: bool) -> bool:

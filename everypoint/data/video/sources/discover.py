@@ -16,7 +16,7 @@ from everypoint.config.sections import FramesOptions
 from everypoint.config.sources import ContainerOptions
 from everypoint.data.video.decoding.stack_axes import UNSELECTED, Selection
 from everypoint.data.video.decoding.tiff import is_stack
-from everypoint.data.video.paths import VIDEO_SUFFIXES, is_image_name, shown
+from everypoint.data.video.paths import VIDEO_SUFFIXES, image_files, is_image_name, shown
 from everypoint.data.video.sources import badja
 from everypoint.data.video.sources.archives.reading import clips_in, is_container, unsupported
 from everypoint.data.video.sources.beside import NO_VIDEO, Beside, is_labels, is_meant, labels_advice
@@ -24,7 +24,9 @@ from everypoint.data.video.sources.depth_folders import without_depth
 from everypoint.data.video.sources.folders import Found, Search, is_sequence, videos_of_images
 from everypoint.data.video.sources.image_kinds import DEPTH_WORD
 from everypoint.data.video.sources.listing import UNLISTED, Listing
+from everypoint.data.video.sources.mask_content import content_of
 from everypoint.data.video.sources.mask_folders import with_masks
+from everypoint.data.video.sources.mask_rule import is_mask
 from everypoint.data.video.sources.names import Kind, Source, names_of, title_of
 from everypoint.data.video.sources.reduced_copies import without_reduced_copies
 from everypoint.data.video.sources.tapvid import index_of, pickles_of
@@ -233,7 +235,7 @@ def _from_file(path: Path) -> Source:
     if is_image_name(path.name):
         images = Search(path.parent).images_in(path.parent)
         series = videos_of_images(_named(path.parent), images, with_depth=True).sources
-        if found := [item for item in series if item.path == path]:
+        if found := [item for item in series if item.path == path or image_files(path) == image_files(item.path)]:
             return found[0]
     cure = "convert it to mp4, or name the folder if it is one of the images of a video"
     if is_labels(path):
@@ -258,13 +260,20 @@ def _as_one_video(root: Path, search: Search, found: Found) -> Found | None:
     if "color" in parts and (parts <= _SEQUENCE or {"color", "mask"} <= parts) and only_images:
         whole = _named(root)
         return Found([whole._replace(path=root / "color", sidecars=whole.sidecars | search.masks_in(root))])
-    only_depth = all(item.kind == "images" and DEPTH_WORD.search(item.stem) for item in near)
-    images = search.images_in(root) if only_depth else []
-    if not images or (found.sources and not is_sequence(images)):
+    images = search.images_in(root)
+    if not images or (found.sources and not is_sequence(images)) or not all(map(_is_depth_or_mask, near)):
         return None
     own = videos_of_images(_named(root), images)
     own.sources += [item for item in found.sources if item.kind == "video" or item.path.is_file()]
     return own
+
+
+def _is_depth_or_mask(item: Source) -> bool:
+    """Whether a source directly below a folder of frames accompanies them."""
+    if item.kind != "images":
+        return False
+    content = content_of(image_files(item.path))
+    return bool(DEPTH_WORD.search(item.stem)) or is_mask(item.stem, content, accompanies_frames=True)
 
 
 def without_priors(entries: list[Entry], folders: Collection[str]) -> list[Entry]:

@@ -26,6 +26,9 @@ from everypoint.data.video.paths import (
 from everypoint.data.video.sources.archives.reading import is_container, unsupported
 from everypoint.data.video.sources.beside import NO_VIDEO, Beside, has_layers, is_meant
 from everypoint.data.video.sources.image_kinds import DEPTH_WORD, kind_of, may_be_depth
+from everypoint.data.video.sources.mask_content import content_of
+from everypoint.data.video.sources.mask_files import subject_pattern
+from everypoint.data.video.sources.mask_rule import masks_among
 from everypoint.data.video.sources.names import Source
 from everypoint.data.video.sources.one_camera import is_one_camera
 from everypoint.data.video.sources.series import labels_of, series_of
@@ -45,6 +48,8 @@ _SINGLE = "they are single images; the images of a video need a folder of their 
 _BESIDE = re.compile(r"\.(mask|propagate|objects)\.", re.IGNORECASE)  # images that belong to a video
 _LINKED = "linked folders are not searched; link the videos themselves, or pass that folder"
 AS_DEPTH = "they look like depth maps; to track such images, pass their folder or the first of their series"
+AS_MASKS = "they look like masks, but not like those of a video's subject, which belong in a folder such as clip.mask"
+_OF_SERIES = "they look like masks; those of a series belong in a folder FIRST_IMAGE.mask beside its images"
 _OTHER = "they are neither videos nor folders of images"
 
 
@@ -191,12 +196,13 @@ def videos_of_images(whole: Source, names: Collection[str], *, with_depth: bool 
     """A folder of images with these ``names`` as one video, or as one per series, whose path is its first image.
 
     Files for a series lie beside that image and are named after it. Those of the folder belong to the first series.
-    Series of depth images are left out, unless ``with_depth`` is set.
+    Masks are left out, and so are series of depth images, unless ``with_depth`` is set.
     """
-    files = image_files(whole.path) if series_of([os.path.splitext(name)[0] for name in names]) else []
+    masks = masks_among(whole.path, names)
+    files = image_files(whole.path) if masks or series_of([os.path.splitext(name)[0] for name in names]) else []
     series = series_of([file.stem for file in files])
     if not series or is_one_camera(files):
-        return Found([whole])
+        return _with_masks_among(whole, files[0], masks) if masks else Found([whole])
     beside, found = Beside(whole.path, os.listdir(whole.path)), Found()
     labels = dict(zip(series, labels_of(list(series)), strict=True))
     depth = [] if with_depth else _depth_series(files, series)
@@ -213,6 +219,24 @@ def videos_of_images(whole: Source, names: Collection[str], *, with_depth: bool 
     used = {index for indices in series.values() for index in indices}
     strays = (file.name for index, file in enumerate(files) if index not in used and file.name not in beside.used)
     found.skip("they belong to no series of images", *(f"{whole.relative}/{name}" for name in strays))
+    unread = (pattern for pattern, own in masks.items() if not beside.used.issuperset(own))
+    found.skip(_OF_SERIES, *(f"{whole.relative}/{pattern}" for pattern in unread))
+    return found
+
+
+def _with_masks_among(whole: Source, first: Path, masks: dict[str, list[str]]) -> Found:
+    """A video whose folder also has masks. That folder is its ``mask``, if some of them mark a subject."""
+    sidecars, pattern = whole.sidecars | Beside(whole.path).of(first.stem, first.name), subject_pattern(masks)
+    if pattern and len(masks[pattern]) > 1 and "mask" not in whole.sidecars:
+        has_subject = content_of([whole.path / name for name in sorted(masks[pattern])]) == "labels"
+        sidecars = {kind: path for kind, path in sidecars.items() if kind != "mask"}
+        sidecars |= {"mask": whole.path} if has_subject else {}
+    found, read = Found([whole._replace(sidecars=sidecars)]), {path.name for path in sidecars.values()}
+    for key, names in masks.items():
+        if key == pattern and sidecars.get("mask") == whole.path:
+            found.remarks.append(shown(f"taken as masks, not as frames: {whole.relative}/{key}"))
+        elif not read.issuperset(names):
+            found.skip(AS_MASKS, f"{whole.relative}/{key}")
     return found
 
 

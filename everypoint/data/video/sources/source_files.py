@@ -5,7 +5,7 @@ import os
 from pathlib import Path
 
 from everypoint.data.video.cache import cached_per_file
-from everypoint.data.video.paths import TIFF_SUFFIXES, image_files, is_image_name
+from everypoint.data.video.paths import TIFF_SUFFIXES, image_files, is_image_name, masks_in
 from everypoint.data.video.sources.content import content_of
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
@@ -46,8 +46,9 @@ def names_excluded_from_hash(entry: Entry) -> set[str]:
         names = {
             name for name in os.listdir(folder) if not (name[0] == "." or name.lower().endswith(METADATA_SUFFIXES))
         }
-        own = filter(is_image_name, names) if folder == entry.path else (file.name for file in image_files(entry.path))
-        return names - set(own)
+        if folder != entry.path:
+            return names - {file.name for file in image_files(entry.path)}
+        return {name for name in names if not is_image_name(name)}.union(*masks_in(folder).values())
     return set()
 
 

@@ -15,6 +15,7 @@ from everypoint.data.video.datasets.registry import reader_of
 from everypoint.data.video.sources import badja
 from everypoint.data.video.sources.content import content_of
 from everypoint.data.video.sources.discover import Entry
+from everypoint.data.video.sources.mask_files import object_folders
 from everypoint.data.video.sources.source_files import whole_content
 from everypoint.data.video.sources.tapvid import frames_content
 from everypoint.pipeline.clip.footage import Footage
@@ -147,6 +148,8 @@ def files_beside(entry: Entry) -> dict[str, Path]:
         found["annotations"] = entry.annotations.parent
     if entry.annotations and badja.is_joints(entry.annotations) and not reader_of(entry):
         found |= {f"annotations {n}": folder for n, folder in enumerate(badja.mask_folders(entry.annotations))}
+    if entry.mask and entry.mask != entry.path:
+        found |= {f"mask {folder.name}": folder for folder in object_folders(entry.mask)}
     if entry.queries:
         table = table_of(entry.queries, entry.named_path)
         folder = table.absolute().parent

@@ -1,7 +1,5 @@
 """Masks and paint as people save them. A grid reads the same objects as ``propagate``."""
 
-from types import SimpleNamespace
-
 import cv2
 import numpy as np
 import pytest
@@ -10,6 +8,7 @@ from PIL import Image
 from everypoint.applications.propagate.annotations import PALETTE, read_annotations
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.video.sidecars import read_mask
+from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 from tests.unit.supervision.long_tracks import made
 
@@ -104,7 +103,9 @@ def test_every_way_to_save_a_mask_gives_its_objects(name, tmp_path):
     found = read_annotations({3: path}, META, mask=True).images[3]
     assert np.array_equal(np.unique(found), np.unique(expected))
     assert (found != expected).sum() <= (40 if name in BLURRED else 0)  # of 216 along the edges
-    assert np.array_equal(read_mask(SimpleNamespace(mask=path), 0, made.SIZE), found > 0)
+    assert np.array_equal(
+        read_mask(Entry("clip", "video", path.with_name("clip.mp4"), mask=path), 0, made.SIZE), found > 0
+    )
 
 
 def test_transparency_means_paint():

@@ -1,0 +1,87 @@
+"""Tell by their pixels whether images hold labels or pictures. Planning stays quick, since imports wait for a file."""
+
+import contextlib
+import functools
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Literal
+
+from everypoint.data.video.decoding.image_header import DAMAGED
+
+if TYPE_CHECKING:
+    import numpy as np
+
+# labels: a few plain colours or small ids. smooth: blank, blurred or compressed labels, or numbers that may be depths.
+Content = Literal["labels", "smooth", "picture", "unknown"]
+
+SAMPLE_PX = 256  # the longer side at which an image is examined
+MIN_FLAT_SHARE = 0.7  # of the pixels that equal their neighbours
+SMOOTH_LEVELS, MIN_SMOOTH_SHARE = 6, 0.85  # the same with a tolerance
+MIN_WHITE_SHARE = 0.8  # of the pixels that are not black, in a compressed black-and-white mask
+
+
+def content_of(files: Sequence[Path]) -> Content:
+    """What a sequence of images shows, judged by its first, middle and last one."""
+    return _summary(map(_content_of_file, [files[k] for k in (0, len(files) // 2, -1)] if files else []))
+
+
+def content_of_frames(frames: Iterable[np.ndarray]) -> Content:
+    """What some frames uint8 [H, W, 3] of a video show."""
+    return _summary(map(_content_of_pixels, frames))
+
+
+def _summary(contents: Iterable[Content]) -> Content:
+    found: Content = "unknown"
+    for content in contents:
+        if content in ("picture", "unknown"):  # the other files need not be read
+            return content
+        found = "labels" if found == "labels" else content
+    return found
+
+
+def _content_of_file(path: Path) -> Content:
+    try:
+        status = path.stat()
+    except OSError:
+        return "unknown"
+    return _cached_content(path.absolute(), status.st_mtime_ns, status.st_size) if path.is_file() else "unknown"
+
+
+@functools.lru_cache(maxsize=4096)  # a folder is listed many times
+def _cached_content(path: Path, *_stamp: int) -> Content:
+    import numpy as np
+    from PIL import Image
+
+    with contextlib.suppress(*DAMAGED, Image.DecompressionBombError), Image.open(path) as image:
+        has_numbers = image.mode.startswith(("I", "F"))
+        return _content_of_pixels(np.asarray(image if has_numbers else image.convert("RGB")))
+    return "unknown"
+
+
+def _content_of_pixels(image: np.ndarray) -> Content:
+    """The content of colours uint8 [H, W, 3], or of numbers [H, W] with more than 8 bits."""
+    import numpy as np
+
+    from everypoint.data.video.mask_colours import BLEND, NOISE, is_blended, packed
+
+    step = -(-max(image.shape[:2]) // SAMPLE_PX)
+    pixels = image[::step, ::step]
+    if pixels.ndim == 2:
+        return "smooth" if _flat_share(np.nan_to_num(pixels), 0) >= MIN_FLAT_SHARE else "picture"
+    darkest, brightest, values = pixels.min(axis=2), pixels.max(axis=2), packed(pixels)
+    if _flat_share(values, 0) >= MIN_FLAT_SHARE and not is_blended(values):
+        has_shades = ((darkest == brightest) & (darkest >= BLEND) & (darkest < 255)).any()
+        return "labels" if np.ptp(values) and not has_shades else "smooth"
+    if _flat_share(brightest, SMOOTH_LEVELS) < MIN_SMOOTH_SHARE:
+        return "picture"
+    marked = darkest[brightest > NOISE]
+    is_two_tone = 0 < len(marked) < darkest.size and np.mean(marked >= 255 - NOISE) >= MIN_WHITE_SHARE
+    return "labels" if is_two_tone else "smooth"
+
+
+def _flat_share(values: np.ndarray, tolerance: int) -> float:
+    """The share of the pixels that differ from their left and upper neighbours by no more than ``tolerance``."""
+    import numpy as np
+
+    across, down = (np.abs(np.diff(values.astype(float), axis=axis)) <= tolerance for axis in (1, 0))
+    return float(np.mean(across[1:] & down[:, 1:])) if min(values.shape) > 1 else 0.0
