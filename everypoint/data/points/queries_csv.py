@@ -12,8 +12,9 @@ import numpy as np
 
 from everypoint.base.artifacts.points import NO_RANGE, Corrections
 from everypoint.base.artifacts.video import VideoMeta
+from everypoint.data.points.frames_in_use import rows_in_use
 from everypoint.data.points.labels import Labels
-from everypoint.data.points.query_rows import Place, rows_in_use
+from everypoint.data.points.query_rows import Place
 from everypoint.data.video.sources.beside import TABLES, edited_table
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
@@ -32,12 +33,11 @@ def queries_of(labels: Labels, meta: VideoMeta) -> tuple[np.ndarray, list[str], 
     Returns:
         queries float32 [N, 3] (t, x, y), where t is an index among the frames in use, their ids, and the corrections.
     """
-    rows = labels.rows
-    steps, until, used = rows_in_use(rows, meta)
+    rows, used = rows_in_use(labels.rows, meta)
     if not used.all():
         left = f"{(~used).sum()} of {len(used)} rows are left out, because their frames are not in use"
         log.warning("%s: %s", labels.name, left)
-    places = np.column_stack([steps, rows.x, rows.y]).astype(np.float32)
+    places = np.column_stack([rows.t, rows.x, rows.y]).astype(np.float32)
     shown_rows = np.flatnonzero(used & rows.visible)
     tracks, first = np.unique(rows.track[shown_rows], return_index=True)  # in the order of their first rows
     queries = shown_rows[first]
@@ -46,7 +46,7 @@ def queries_of(labels: Labels, meta: VideoMeta) -> tuple[np.ndarray, list[str], 
     corrected = np.flatnonzero(others)
     corrected = corrected[np.argsort(rows.track[corrected], kind="stable")]
     column = np.searchsorted(tracks, rows.track[corrected])
-    corrections = Corrections(column, places[corrected], rows.visible[corrected], until[corrected])
+    corrections = Corrections(column, places[corrected], rows.visible[corrected], rows.until[corrected])
     return places[queries], [rows.ids[track] for track in tracks], corrections
 
 

@@ -107,21 +107,6 @@ def read_rows(table: Table, visibility: Visibility | None = None) -> Rows:
     return Rows(list(tracks), *(column[visible | ~unsure] for column in (*columns, visible, np.asarray(untils))))
 
 
-def rows_in_use(rows: Rows, meta: VideoMeta) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
-    """The t and until of each row among the frames in use, and whether the row concerns any of these frames."""
-    steps, rest = np.divmod(rows.t - meta.start, meta.stride)
-    used = (rest == 0) & (steps >= 0) & (steps < meta.frames)
-    last = np.clip((rows.until - meta.start) // meta.stride, NO_RANGE, meta.frames - 1)
-    late = np.flatnonzero(~used & (last > steps) & (last >= 0))  # occlusions that start in a frame that is not in use
-    taken = set(zip(rows.track[used].tolist(), steps[used].tolist(), strict=True)) if len(late) else set()
-    for k in late:
-        free = (t for t in range(max(steps[k] + 1, 0), last[k] + 1) if (rows.track[k], t) not in taken)
-        if (first := next(free, None)) is not None:
-            steps[k], used[k] = first, True
-            taken.add((rows.track[k], first))
-    return steps, last, used
-
-
 def until_of(cells: list[str], t: int, table: Table, line: int) -> int:
     """The last frame of the occlusion that a row starts in frame t, or ``NO_RANGE``."""
     if "until" not in table.columns or (text := cells[table.columns["until"]]).strip().lower() in MISSING:

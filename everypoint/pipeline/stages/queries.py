@@ -38,7 +38,7 @@ from everypoint.pipeline.clip.queries import (
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.stages.framework.declaration import Stage, Step
 
-VERSION = 5
+VERSION = 6
 LABELS_MB_PER_SECOND = 30.0  # of the memory that reading a data set's labels takes
 
 logger = logging.getLogger(__name__)
