@@ -16,6 +16,7 @@ from typing import Any
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import sha256_of
+from everypoint.base.host import system
 from everypoint.errors import ArtifactError, InputError, shown, some
 
 Key = tuple[str, int, str]  # of a row: the name of its point or object, its frame, and its kind
@@ -85,8 +86,20 @@ def keep_copy(path: Path) -> Path:
     """Copy a file to a free name with the ending ``.before``, and return that path."""
     names = (path.with_name(f"{path.name}.before{n or ''}") for n in itertools.count())
     with atomic.atomic_path(copy := next(name for name in names if not name.exists())) as temporary:
-        shutil.copyfile(path, temporary)
+        shutil.copy(path, temporary)
     return copy
+
+
+def rewrite(path: Path, data: bytes) -> None:
+    """Write a user's file atomically. A link to it stays, and so do its permissions and, if possible, its group."""
+    if not path.is_file():  # a link that leads nowhere is replaced, so that no file appears elsewhere
+        atomic.write_bytes(path, data)
+        return
+    target = path.resolve()
+    with atomic.atomic_path(target) as temporary:
+        temporary.touch(mode=0o600)
+        temporary.write_bytes(data)
+        system.copy_access(target, temporary)
 
 
 def _relative(source: Path, table: Path) -> str:

@@ -325,3 +325,14 @@ def processors() -> int:
         quota, period = map(int, CPU_QUOTA.read_text(encoding="ascii").split())
         limits.append(math.ceil(quota / period))
     return max(1, min(limits))
+
+
+def copy_access(source: Path, target: Path) -> None:
+    """Give a file the permissions of another, and its owner and group as far as this user may."""
+    status = source.stat()
+    if not WINDOWS:
+        for owner in (-1, status.st_uid):
+            with contextlib.suppress(OSError):
+                os.chown(target, owner, status.st_gid)
+    with contextlib.suppress(PermissionError):  # some file systems have no permissions
+        target.chmod(status.st_mode & 0o777)

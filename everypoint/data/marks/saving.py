@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import NamedTuple, cast
 
-from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.users_files import rewrite
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.marks.columns import READ_FIRST
 from everypoint.data.marks.identities import ends_of
@@ -106,7 +106,7 @@ def update_marks(
     if on_loss and target == path and unseen.difference(text.records):
         on_loss(path)
     if any(not row.record.is_blank for row in rows) or alternatives_to(target, "objects"):  # whose marks would return
-        atomic.write_bytes(target, data)
+        rewrite(target, data)
     else:
         target.unlink(missing_ok=True)
     return target

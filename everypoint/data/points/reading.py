@@ -18,7 +18,7 @@ from everypoint.data.points.query_rows import check_rows, read_rows, units_of, w
 from everypoint.data.points.roles import roles_in
 from everypoint.data.points.table import NAMES, SOURCE_FRAME, Table, plain
 from everypoint.data.points.units import FROM_1, name_and_unit, pixel_in
-from everypoint.data.points.visibility import Visibility
+from everypoint.data.points.visibility import MEANINGS, Status, Visibility, bare
 from everypoint.data.video.paths import shown
 from everypoint.data.video.sources.beside import WORKBOOKS
 from everypoint.data.video.sources.discover import Entry
@@ -115,6 +115,16 @@ def own_columns(table: Table) -> list[int]:
     names = (plain(name_and_unit(title)[0]) for title in table.header)
     free = (k for k, name in enumerate(names) if name not in known and not VIDEO_COLUMN.fullmatch(name))
     return [k for k in free if k not in ours and plain(table.header[k]) not in known]
+
+
+def unkept_columns(labels: Labels) -> list[str]:
+    """The titles of the filled columns that neither the labels nor :func:`own_cells` give back, such as ``status``."""
+    if (table := labels.table) is None:
+        return []
+    flags = [k for k, title in enumerate(table.header) if MEANINGS.get(bare(title), [None])[0] == Status.OCCLUDED]
+    others = set(range(len(table.header))) - {*table.columns.values(), *own_columns(table), *flags}
+    filled = {column for _, cells in table.rows() for column in others if cells[column].strip()} if others else set()
+    return [table.header[column].strip() for column in sorted(filled)]
 
 
 def _is_tracker(table: Table) -> bool:

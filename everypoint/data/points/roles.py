@@ -10,6 +10,7 @@ from everypoint.data.points.table import Table
 from everypoint.errors import some
 
 ROLE_COLUMNS = ("group", "line_to", "colour")
+MAX_BARS = 16  # in one id, which bounds the time to split a cell
 COLOUR = re.compile("#[0-9a-fA-F]{6}")
 
 log = logging.getLogger(__name__)
@@ -36,12 +37,24 @@ def roles_in(table: Table) -> dict[str, Role]:
 def _role(texts: Mapping[str, str], ids: Collection[str], file: str) -> Role:
     group, ends, colour = (texts.get(name, "") for name in ROLE_COLUMNS)
     lines = []
-    for end in [ends] if ends in ids else filter(None, map(str.strip, ends.split("|"))):
-        known = [name for name in (end, f"{group}/{end}") if name in ids]
-        lines += known[:1]
-        if not known:
-            log.warning("%s: a line leads to %r, but no point has this id", file, end)
+    for text, name in line_ends(ends, group, ids):
+        if name:
+            lines.append(name)
+        else:
+            log.warning("%s: a line leads to %r, but no point has this id", file, text.strip())
     return Role(group, tuple(lines), colour.lower() if COLOUR.fullmatch(colour) else "")
+
+
+def line_ends(cell: str, group: str, ids: Collection[str]) -> list[tuple[str, str]]:
+    """The texts in a cell of ``line_to``, each with the id that it means, or with "". An id may contain ``|``."""
+    pieces, first = cell.split("|"), 0
+    ends: list[tuple[str, str]] = []
+    while first < len(pieces):
+        texts = ["|".join(pieces[first:stop]) for stop in range(min(len(pieces), first + MAX_BARS + 1), first, -1)]
+        meant = ((text, name) for text in texts for name in (text.strip(), f"{group}/{text.strip()}") if name in ids)
+        ends.append(next(meant, (pieces[first], "")))
+        first += ends[-1][0].count("|") + 1
+    return [(text, name) for text, name in ends if text.strip()]
 
 
 def joined_roles(old: Mapping[str, Role], new: Mapping[str, Role]) -> tuple[list[str], dict[str, Role]]:

@@ -6,8 +6,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.points import Role
+from everypoint.base.artifacts.users_files import rewrite
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.points.labels import Labels
 from everypoint.data.points.queries_csv import Place, places_of, table_beside
@@ -43,7 +43,7 @@ class PendingSave(NamedTuple):
         if self.data is None:
             self.path.unlink(missing_ok=True)
         else:
-            atomic.write_bytes(self.path, self.data)
+            rewrite(self.path, self.data)
 
 
 def prepare_save(

@@ -13,7 +13,7 @@ from everypoint.data.points.labels import Labels
 from everypoint.data.points.numbers import Numbers, with_comma
 from everypoint.data.points.query_rows import Place, cell_of, frame_of, outside_frame, rows_of, text_in
 from everypoint.data.points.reading import own_columns
-from everypoint.data.points.roles import ROLE_COLUMNS
+from everypoint.data.points.roles import ROLE_COLUMNS, line_ends
 from everypoint.data.points.table import Table
 from everypoint.data.points.table_text import Record, TableText
 from everypoint.data.video.paths import shown
@@ -54,6 +54,7 @@ class TableEditor:
             self._tracks.setdefault(name, []).append(Row(records[line], t, places.get(line)))
         self._has_comma = any("," in self.text.get(records[line], name) for line in places for name in "xy")
         self.roles = {name: labels.roles.get(name, Role()) for name in self._tracks} if labels else {}
+        self._unknown_ends = {text for name in self.roles for text, end in self._line_ends(name) if not end}
 
     @property
     def places(self) -> dict[str, list[Place]]:
@@ -101,9 +102,25 @@ class TableEditor:
         for column, before, now in zip(ROLE_COLUMNS, _texts(old), _texts(role), strict=True):
             depends_on_group = column == "line_to" and role.lines and role.group != old.group  # it may name parts
             if now != before or depends_on_group:
+                text = self._line_text(name) if column == "line_to" else now
                 filled = [row for row in rows if text_in(self.text.get(row.record, column))]
                 for row in rows if column == "group" else filled or rows:
-                    self.text.set(row.record, column, cell_of(now))
+                    self.text.set(row.record, column, cell_of(text))
+
+    def _line_ends(self, name: str) -> list[tuple[str, str]]:
+        cell = text_in(self._role_cells(self._tracks[name]).get("line_to", ""))
+        return line_ends(cell, self.roles[name].group, self.roles)
+
+    def _line_text(self, name: str) -> str:
+        """The cell ``line_to`` for a track's role. Ends that stay keep their spelling, and so do those of no point."""
+        present, wanted = self._line_ends(name), self.roles[name].lines
+        new, texts = [end for end in wanted if end not in {known for _, known in present}], []
+        for text, end in present:
+            if end in wanted or (not end and text in self._unknown_ends):
+                texts.append(text)
+            elif new:
+                texts.append(new.pop(0))
+        return "|".join(texts + new)
 
     def name_moved_rows(self) -> None:
         """Write the id into rows without one whose line has changed, since it names them. Call it after all edits."""

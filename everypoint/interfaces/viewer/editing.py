@@ -77,7 +77,7 @@ def exchange(asked: Asked) -> Any:
     commands: dict[str, Callable[[], Any]] = {"undo": document.undo, "redo": document.redo, "save": save}
     saved = commands[sent.command]() if sent.command else None
     state = document.state(sent.since) | {"saved": saved, "outdated": not video.snapshot.is_current()}
-    state |= {"cuts": video.tracks.cuts, "files": video.work.file_notices()}
+    state |= {"cuts": video.tracks.cuts, "files": [*state["problems"], *video.work.file_notices()]}
     return state | {"objects": video.objects.state(), "paint": video.paint.state(), "tasks": video.tasks.state()}
 
 

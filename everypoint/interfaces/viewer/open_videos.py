@@ -62,7 +62,9 @@ class OpenVideos:
             return self.get(number), self._versions[number]
 
     def _has_changed(self, number: int, snapshot: Snapshot) -> bool:
-        return snapshot.results != self.videos[number].results or not snapshot.is_current()
+        video = self.videos[number]
+        has_source_again = bool(video.problem) and found_again(video).problem != video.problem
+        return snapshot.results != video.results or not snapshot.is_current() or has_source_again
 
     def _open(self, number: int) -> Opened:
         """Open a video and restore its edits. If its results have changed since it was closed, raise its version."""

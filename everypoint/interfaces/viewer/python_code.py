@@ -1,6 +1,6 @@
 """The Python code that gives the same tracks as the page."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Any
 
 import numpy as np
@@ -25,7 +25,8 @@ def shown_as_python(video: Opened, sent: SentStudy) -> str:
             stored.setdefault(point.source[0], []).append(point.source[1])
         else:
             tracked.append(point.marked())
-    code = python_text(video, tracked) if tracked or not stored else "import everypoint\n"
+    covered = {point.id for point in sent.points if point.covered_frames}
+    code = python_text(video, tracked, covered) if tracked or not stored else "import everypoint\n"
     if trimming and (tracked or not stored):
         code += f"tracks = tracks{trimming}  # the in and out points\n"
     for preset, ids in stored.items():
@@ -35,10 +36,19 @@ def shown_as_python(video: Opened, sent: SentStudy) -> str:
     return code
 
 
-def python_text(video: Opened, marked: Sequence[Marked]) -> str:
-    """Python code that gives the tracks of these points, with one paragraph per model that tracks some."""
+def python_text(video: Opened, marked: Sequence[Marked], covered: Collection[str] = ()) -> str:
+    """Python code that gives the tracks of these points, with one paragraph per model that tracks some.
+
+    The points with the ids ``covered`` are occluded in the frames of their queries.
+    """
     models = dict.fromkeys(point.model for point in marked) or [""]
-    return "\n".join(_paragraph(video, [point for point in marked if point.model == of], of) for of in models)
+    groups = {model: [point for point in marked if point.model == model] for model in models}
+    return "\n".join(_paragraph(video, own, model) + _covering(own, covered) for model, own in groups.items())
+
+
+def _covering(marked: Sequence[Marked], covered: Collection[str]) -> str:
+    cells = [f"[{point.places[0].t}, {n}]" for n, point in enumerate(marked) if point.id in covered]
+    return "".join(f"tracks.visible{cell}, tracks.confidence{cell} = False, 0  # in an occlusion\n" for cell in cells)
 
 
 def _paragraph(video: Opened, marked: Sequence[Marked], model: str) -> str:

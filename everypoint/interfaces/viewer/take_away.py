@@ -13,8 +13,9 @@ from everypoint.applications.propagate.layers import Layer
 from everypoint.base.artifacts.folder import MANIFEST
 from everypoint.base.artifacts.stored_tracks import Tracks
 from everypoint.config.applications.exports import DERIVED, FORMATS, LABELS
-from everypoint.errors import InputError, require
+from everypoint.errors import InputError, require, shown, some
 from everypoint.interfaces.viewer.document.items import SentPoint
+from everypoint.interfaces.viewer.frames import MissingFrames
 from everypoint.interfaces.viewer.opened import Opened
 from everypoint.interfaces.viewer.sent import SentExport
 from everypoint.interfaces.viewer.tasks import report
@@ -51,6 +52,8 @@ def taken(video: Opened, sent: SentExport) -> tuple[str, BinaryIO] | str:
         points = [point for point in sent.points if point.id in plane.ids]
     else:
         points = _in_panel(video, sent, sent.preset) if sent.preset else sent.points
+    if isinstance(video.frames, MissingFrames):
+        points = _stored_points(video, sent, points)
     tracks, name = shown_tracks(video, points, final_in=frames), video.video.name
     tracks = tracks.group(sent.group) if sent.group else tracks
     if len(frames) < video.meta.frames:
@@ -71,6 +74,15 @@ def taken(video: Opened, sent: SentExport) -> tuple[str, BinaryIO] | str:
         out = Path(folder) / f"{name}-{sent.kind}{known.suffix}"
         write_derived(tracks, out, sent.kind, **options)
         return _opened(out)
+
+
+def _stored_points(video: Opened, sent: SentExport, points: list[SentPoint]) -> list[SentPoint]:
+    """The points to export where nothing can be tracked. An export of a preset's tracks does without new ones."""
+    untracked = [point.id for point in points if point.source is None]
+    if untracked and (not sent.preset or set(sent.replaced).intersection(video.run.tracks(sent.preset).query_ids)):
+        what, why = f"{shown(some(untracked, 3))} cannot be tracked", "these results have neither frames nor a video"
+        raise InputError(what, why, "undo that edit, or copy the video into its place and reload")
+    return [point for point in points if point.source]
 
 
 def _in_panel(video: Opened, sent: SentExport, preset: str) -> list[SentPoint]:

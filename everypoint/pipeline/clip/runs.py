@@ -97,6 +97,6 @@ def has_changed(entry: Entry, meta: VideoMeta) -> bool:
 
 
 def moved_source(meta: VideoMeta) -> InputError:
-    """The error for the results of a long video whose source is gone."""
-    why = f"the results of a long video do not contain them, and {meta.source} has been moved or changed"
+    """The error for results without frames, such as those of a long video, whose source is gone."""
+    why = f"its results do not contain them, and {meta.source} has been moved or changed"
     return InputError(f"the frames of {meta.name} cannot be read", why, "run everypoint on the video where it is now")

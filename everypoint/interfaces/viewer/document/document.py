@@ -273,7 +273,7 @@ class Document:
             return []
         self._problems.pop(kind, None)
         before = self._saved_of(kind)
-        keys = {item["name"]: key for key, item in before.items()}
+        keys = _keys_by_name(before, found)
         now = {keys.get(item["name"]) or self._new_key(item): item for item in found}
         for key in before | now:
             if before.get(key) != now.get(key):
@@ -286,3 +286,19 @@ class Document:
         """A key for a new item. It is ``kind:name`` if possible, by which the page finds a run's track of a point."""
         key = f"{item['kind']}:{self._first_name(item)}"
         return f"{key} {secrets.token_hex(6)}" if key in self._items and item["name"] else key
+
+
+def _keys_by_name(before: Mapping[str, Item], found: Sequence[Item]) -> dict[str, str]:
+    """The keys of a file's former items by their names in it now. A renamed one still has its first label or mark."""
+    keys, names = {item["name"]: key for key, item in before.items()}, {item["name"] for item in found}
+    gone = {_origin(item): key for key, item in before.items() if item["name"] not in names}
+    for item in found:
+        if item["name"] not in keys and (origin := _origin(item)) and origin in gone:
+            keys[item["name"]] = gone.pop(origin)
+    return keys
+
+
+def _origin(item: Item) -> tuple[Any, ...]:
+    """The frame and position of a point's query or of an object's first mark; empty for other items."""
+    entries = item.get("places") or item.get("marks")
+    return operator.itemgetter("t", "x", "y")(entries[0]) if entries else ()

@@ -1,19 +1,20 @@
 """The files beside a video that hold its measures and objects. Each is a ``Store`` of the document."""
 
+import contextlib
 from collections.abc import Callable, Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from everypoint.applications.segmentation.numbering import numbers_of, with_numbers
-from everypoint.base.artifacts import atomic
-from everypoint.base.artifacts.users_files import keep_copy
+from everypoint.base.artifacts.users_files import keep_copy, rewrite
 from everypoint.base.artifacts.video import VideoMeta
+from everypoint.config.reading.text import decoded
 from everypoint.data.marks.mark import Mark
 from everypoint.data.marks.saving import marks_file, read_for_saving, update_marks
 from everypoint.data.points.queries_csv import measure_file
-from everypoint.data.video.paths import shown
+from everypoint.data.video.paths import bytes_of, shown
 from everypoint.data.video.sources.discover import Entry
-from everypoint.errors import InputError
+from everypoint.errors import ConfigError, InputError
 from everypoint.interfaces.viewer.deleted import is_missing, note_saved
 from everypoint.interfaces.viewer.document.items import Item, checked_object, marks_of, object_items
 from everypoint.interfaces.viewer.kept import identity
@@ -81,17 +82,30 @@ class MeasureFile(Sidecar):
         return [{"kind": "measure", "name": "", "options": self.options()}]
 
     def write(self, before: Mapping[str, Item], after: Mapping[str, Item]) -> str:
-        """Write the file, or delete it if there are no options. Returns its name."""
-        import yaml
-
+        """Change the values in the file, or delete it if nothing is left. Returns its name, and that of a copy."""
         options: dict[str, Any] = next((item["options"] for item in after.values()), {})
         path = measure_file(self._source("measures"))
-        if options:
-            text = yaml.safe_dump(options, sort_keys=False, default_flow_style=None, allow_unicode=True)
-            atomic.write_text(path, text)
+        old = decoded(bytes_of(path), shown(path.name), ConfigError).text if path.is_file() else ""
+        text = _with_options(old, self.options(), options)
+        note = back_up(path, "comments were deleted") if text.count("#") < old.count("#") else ""
+        if text.strip():
+            rewrite(path, text.encode())
         else:
             path.unlink(missing_ok=True)
-        return shown(path.name)
+        return shown(path.name) + note
+
+
+def _with_options(text: str, old: dict[str, Any], new: dict[str, Any]) -> str:
+    """The text of a file of measures with other options: edited in place if that reads back, or else a new one."""
+    import yaml
+
+    from everypoint.config.reading.yaml_edits import edited_yaml
+
+    with contextlib.suppress(yaml.YAMLError, ConfigError):
+        edited = edited_yaml(text, old, new)
+        if checked_measure(yaml.safe_load(edited) or {}) == new:
+            return edited
+    return edited_yaml("", {}, new)
 
 
 def checked_measure(options: Any) -> dict[str, Any]:

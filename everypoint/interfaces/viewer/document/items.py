@@ -24,6 +24,8 @@ from everypoint.data.points.queries_csv import Place, places_of
 from everypoint.data.video.paths import shown
 from everypoint.errors import InputError
 
+MAX_NAME_LENGTH = 200  # of a point or a group
+
 Item = dict[str, Any]
 Pair = tuple[Item | None, Item | None]  # as it is saved, and as it is in the page
 Coordinate = Annotated[float, BeforeValidator(lambda value: math.nan if value is None else value)]
@@ -54,18 +56,24 @@ class SentPlace(BaseModel):
     y: Coordinate
     visible: bool
     until: int | None = None
+    covered: bool = False  # of a query that was tracked into the open frames, and lies in a labelled occlusion
 
 
 class SentPoint(BaseModel):
     """A point with its places, see :class:`Marked`."""
 
-    id: Annotated[str, Field(min_length=1, max_length=200)]
+    id: Annotated[str, Field(min_length=1, max_length=MAX_NAME_LENGTH)]
     places: list[SentPlace]
-    group: Annotated[str, Field(max_length=200)] = ""
+    group: Annotated[str, Field(max_length=MAX_NAME_LENGTH)] = ""
     lines: tuple[str, ...] = ()
     colour: Annotated[str, Field(pattern="^(#[0-9a-f]{6})?$")] = ""
     model: Annotated[str, Field(max_length=200)] = ""  # the preset whose motion model tracks it
     source: tuple[str, str] | None = None  # the preset from which its track is shown, and its id there
+
+    @property
+    def covered_frames(self) -> list[int]:
+        """The frame of its query, if the point is occluded there. Trackers take every query for visible."""
+        return [place.t for place in self.places if place.covered]
 
     def marked(self) -> Marked:
         """The same in the types of the library."""

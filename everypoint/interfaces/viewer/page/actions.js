@@ -15,6 +15,7 @@ export class Actions {
   constructor(app, choice) {
     const exports = new Exports(app, this.ask);
     Object.assign(this, { app, choice, exports, export: exports.run, labelling: new Labelling(app, this) });
+    app.placeLost = this.labelling.placeLost;
   }
 
   // ------------------------------------------------------------------------------------------------- pointer

@@ -81,6 +81,16 @@ export class Labelling {
     if (now && xy) this.put(now, ...xy);
   };
 
+  // Let the next click label a point that has no position in the open frames.
+  placeLost = async (id) => {
+    const { app, app: { points } } = this;
+    const find = () => points.all.find((point) => point.id === id);
+    const xy = await this.actions.clicked(`Click where ${find().name} is.`);
+    if (!xy || app.points !== points || !find()) return; // it may have been deleted meanwhile
+    app.marked = new Set([id]);
+    points.correct(id, withVisible(find().labels, this.actions.label(...xy), app.length));
+  };
+
   // Give each chosen track the labels how(track, labels). Where that is false, tell the reason. Returns the changes.
   labelAll(kind, how, reason) {
     const { app } = this;

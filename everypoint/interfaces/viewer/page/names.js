@@ -13,11 +13,11 @@ const apart = (a, b) => Math.hypot(a.x - b.x, a.y - b.y);
 // The median distance of points to their nearest neighbours.
 const spacing = (points) => points.map((a) => Math.min(...points.filter((b) => b !== a).map((b) => apart(a, b)))).sort((a, b) => a - b)[points.length >> 1];
 
-// The user's points that are visible in this frame and have a name: { x, y } on the canvas, text, group, chosen.
+// The user's points that lie in this frame, also occluded ones, and have a name: { x, y } on the canvas, text, group, chosen.
 export const onScreen = (app, view, own = app.own) => app.points.list.filter((point) => !/^point-\d+$/.test(partOf(point)) && !inGrid(point.name)).slice(0, MOST).flatMap((point) => {
   const found = app.findIn(own, point.id);
-  const [x, y, visible] = found ? placeOf(found.tracks, found.n, app.t) : [];
-  return visible ? [{ x: x * view.scale + view.x, y: y * view.scale + view.y, text: partOf(point), group: point.group ?? "", chosen: app.marked.has(point.id) }] : [];
+  const [x, y] = found ? placeOf(found.tracks, found.n, app.t) : [];
+  return found && app.camera.contains(x, y) ? [{ x: x * view.scale + view.x, y: y * view.scale + view.y, text: partOf(point), group: point.group ?? "", chosen: app.marked.has(point.id) }] : [];
 });
 
 // The radius of discs, so that those of close points leave the animal in sight.

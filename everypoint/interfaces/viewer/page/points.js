@@ -203,6 +203,11 @@ export class Points {
     this.edit(list);
   }
 
+  // The points that have labels only in other frames, and could not be tracked into the open ones.
+  get lost() {
+    return this.all.filter((point) => !point.places.length && !this.guesses.needsGuess(point));
+  }
+
   // The point of this name, if it is shown.
   find(name) {
     return this.list.find((point) => point.name === name);

@@ -3,6 +3,7 @@
 
 import { rename } from "./choice.js";
 import { ListedRows } from "./listed-rows.js";
+import { LostRows } from "./lost-rows.js";
 import { doubted, placeOf } from "./player.js";
 import { inGrid } from "./points.js";
 import { across, bars, diamonds, fresh, scrub } from "./timeline.js";
@@ -25,6 +26,7 @@ export class Rows {
     Object.assign(this, { root, app });
     this.rows = [];
     this.listed = new ListedRows(app);
+    this.lost = new LostRows(app);
     this.lines = new Map(); // what a row is about -> its elements, which stay while it is there
     this.drawn = new WeakMap(); // canvas -> what it shows
     this.playhead = element("i", "playhead");
@@ -64,7 +66,7 @@ export class Rows {
     });
     const present = new Set(this.rows.map((row) => row.key));
     for (const key of lines.keys()) if (!present.has(key)) lines.delete(key);
-    const wanted = [...this.listed.update(), ...this.rows.map((row) => row.line)];
+    const wanted = [...this.listed.update(), ...this.rows.map((row) => row.line), ...this.lost.update(MOST)];
     if (wanted.length) wanted.push(this.playhead);
     if (wanted.length !== this.root.children.length || wanted.some((line, k) => line !== this.root.children[k])) this.root.replaceChildren(...wanted);
     const marked = this.root.querySelector(".marked");
@@ -78,6 +80,7 @@ export class Rows {
   clear() {
     this.lines.clear();
     this.listed.lines.clear();
+    this.lost.lines.clear();
   }
 
   line({ id, preset }) {
@@ -149,6 +152,7 @@ export class Rows {
       value.title = error === null ? "" : "distance to the ground truth in this frame";
     }
     const first = this.root.querySelector("canvas");
+    this.playhead.hidden = !first;
     if (!first) return;
     const { style } = this.playhead;
     style.left = `${first.offsetLeft + across(t, this.app.frames.count, first.clientWidth)}px`;

@@ -25,19 +25,22 @@ export class Study {
   adopt(items) {
     const file = items[0]?.[1].options ?? {};
     const { distances = [], angles = [], ...options } = file;
-    const withIds = (item) => ({ ...item, ids: item.ids.map((name) => this.points.find(name)?.id ?? name) });
+    const withIds = (item) => ({ ...item, ids: item.ids.map((name) => this.called(name)?.id ?? name) });
     const { restored } = this;
     if (restored) Object.assign(this, { curves: restored.curves.map(withIds), plane: restored.plane && withIds(restored.plane), restored: null });
     this.options = options;
-    this.foreign = [...distances, ...angles].flat().filter((name) => !this.points.find(name));
+    this.foreign = [...distances, ...angles].flat().filter((name) => !this.called(name));
     if (same(this.file, file)) return;
     const listed = [...distances.map((ids) => ({ ids, what: "distance" })), ...angles.map((ids) => ({ ids, what: "angle" }))];
     this.curves = [...this.curves.filter(({ ids }) => ids.length === 1 || !ids.every(this.isSaved)), ...listed.map(withIds)];
   }
 
-  isSaved = (id) => this.foreign.includes(id) || this.points.list.some((point) => point.id === id);
+  // The point of a name, even if it has no position in the open frames.
+  called = (name) => this.points.all.find((point) => point.name === name);
 
-  withNames = (item) => ({ ...item, ids: item.ids.map((id) => this.points.list.find((point) => point.id === id)?.name ?? id) });
+  isSaved = (id) => this.foreign.includes(id) || this.points.all.some((point) => point.id === id);
+
+  withNames = (item) => ({ ...item, ids: item.ids.map((id) => this.points.all.find((point) => point.id === id)?.name ?? id) });
 
   get kept() {
     return { curves: this.curves.map(this.withNames), plane: this.plane && this.withNames(this.plane) };

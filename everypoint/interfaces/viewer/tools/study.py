@@ -7,6 +7,7 @@ from typing import Any
 
 import numpy as np
 
+from everypoint.base.artifacts.horizons import padded
 from everypoint.base.artifacts.stored_tracks import Tracks
 from everypoint.errors import InputError
 from everypoint.interfaces.viewer.document.items import SentPoint
@@ -39,6 +40,10 @@ def shown_tracks(video: Opened, points: Sequence[SentPoint], final_in: range | N
     }
     joined = dict.fromkeys(optional) | joined
     tracks = chosen(dataclasses.replace(parts[0], **joined), [point.id for point in points])
+    occluded = np.zeros_like(tracks.visible)
+    for n, point in enumerate(points):
+        occluded[point.covered_frames, n] = True
+    tracks = padded(tracks, ~occluded)
     return tracks.with_roles({point.id: point.marked().role for point in points if point.places})
 
 

@@ -279,15 +279,22 @@ def test_queries_lie_beside_a_link_not_beside_the_file_that_it_leads_to(tmp_path
     assert next(entry for entry in discover(place) if entry.name == "shot").queries is not None
 
 
-def test_saving_replaces_a_linked_table_and_leaves_its_target(tmp_path, sequence):
+def test_saving_keeps_the_link_to_a_table_and_its_mode(tmp_path, sequence):
     (tmp_path / "videos").mkdir()
     (table := tmp_path / "walk.queries.csv").write_text("t,x,y,id\n0,3,4,a\n")
     for name in ("walk", table.name):
         (tmp_path / "videos" / name).symlink_to(tmp_path / name)
     (entry,) = discover(tmp_path / "videos")
+    table.chmod(0o660)
     write_tracks(queries_file(entry), META, {"b": [Place(0, 1, 2)]})
-    assert read_labels(entry.queries, META).rows.ids == ["a", "b"]
-    assert table.read_text() == "t,x,y,id\n0,3,4,a\n"
+    assert (entry.queries.is_symlink(), table.stat().st_mode & 0o777) == (True, 0o660)
+    assert table.read_text() == "t,x,y,id\n0,3,4,a\n0,1,2,b\n"
+
+
+def test_saving_creates_no_file_behind_a_link_that_leads_nowhere(tmp_path):
+    (link := tmp_path / "walk.queries.csv").symlink_to(tmp_path / "elsewhere")
+    write_tracks(link, META, {"b": [Place(0, 1, 2)]})
+    assert [path.name for path in tmp_path.iterdir()] == [link.name]
 
 
 def test_a_new_file_is_found_by_the_next_run(tmp_path, sequence):

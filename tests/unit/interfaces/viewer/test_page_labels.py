@@ -67,7 +67,7 @@ def test_a_later_range_has_the_videos_numbers_and_the_saved_points(visit, moving
     expect(page.locator("#number")).to_have_text("6 / 9")
     expect(page.locator("#message")).to_contain_text("from frame 1. Drag them or press V to label them")
     expect(page.locator("#message")).to_contain_text("Lost before these frames: mouse/tail")
-    page.locator("#rows .name").click()
+    page.locator("#rows .name", has_text="nose").click()
     expect(page.locator("#chosen p")).to_have_text("mouse/nose  30.0, 24.0  visible")
     page.keyboard.press("v")
     for parts in ("nose", "nose, tail"):

@@ -1,7 +1,9 @@
 """In a real browser, Save leaves a user's table as it was, and a range of frames is only a view of it."""
 
+import csv
 import random
 import re
+from collections import Counter
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
@@ -21,6 +23,7 @@ from tests.unit.interfaces.viewer import made, test_page
 from tests.unit.interfaces.viewer.test_page import at
 from tests.unit.interfaces.viewer.test_page_edits import rename, save, with_table
 from tests.unit.interfaces.viewer.test_page_labels import LABELS
+from tests.unit.interfaces.viewer.test_page_study import download
 from tests.unit.interfaces.viewer.test_page_tracks import drag
 from tests.unit.interfaces.viewer.test_point_edits import META
 
@@ -79,6 +82,18 @@ def test_the_notes_of_an_opened_table_are_saved(visit, tmp_path):
     reload(page)
     save(page)
     assert table.read_text() == NOTES.replace("note\n", "note\n1,5,5,ear,\n")
+
+
+def test_the_page_names_what_it_cannot_take_or_read(visit, tmp_path):
+    page, table = with_table(visit, tmp_path, "t,x,y,id\n1,5,5,ear\n")
+    for text, message in [
+        ("t,x,y,id,status,name,confidence,note\n0,9,9,a,asleep,Tom,0.9,b\n", "its columns status, name, confidence;"),
+        (f"t,x,y,id\n0,9,9,{'b' * 250}\n", "has 250 characters, and the limit is 200"),
+    ]:
+        page.set_input_files("#labels", {"name": "a.csv", "mimeType": "text/csv", "buffer": text.encode()})
+        expect(page.locator("#message")).to_contain_text(message)
+    table.write_text("t,x,y,id\n1,five,5,ear\n")
+    expect(page.locator("#unsaved-files")).to_contain_text("which is not a number")  # a notice, which stays
 
 
 def test_another_programs_table_stays_and_the_page_says_so(visit, tmp_path):
@@ -175,6 +190,38 @@ def test_edits_in_a_range_give_the_file_that_they_give_in_the_whole_video(ranged
     )
 
 
+def test_a_range_exports_the_occlusions_of_the_whole_video(ranged: Ranged) -> None:
+    text = "t,x,y,id,visible,until\n80,20,24,marked,1,\n95,,,marked,0,139\n"
+    text += "80,30,24,open,1,\n95,,,open,0,\n110,30,24,open,1,\n80,40,24,endless,1,\n95,,,endless,0,\n"
+    text += "80,40,30,later,1,\n105,,,later,0,\n120,40,30,later,1,\n135,9,9,before,1,\n104,,,before,0,\n"
+    exports = []
+    for whole in (False, True):
+        page, _ = ranged(text, whole=whole)
+        expect(page.locator("#rows .row:not(.lost) .name")).to_have_count(5)
+        rows = csv.DictReader(download(page, "csv").read_text().splitlines())
+        own = [row for row in rows if 100 <= int(row["source_frame"]) < 130]
+        exports.append({(row["id"], row["source_frame"]): row["confidence"] for row in own if row["visible"] == "0"})
+    assert exports[0] == exports[1]
+    hidden = Counter(name for name, _ in exports[0])
+    assert hidden == {"marked": 30, "open": 10, "endless": 30, "later": 15, "before": 5}
+
+
+def test_a_lost_point_can_be_renamed_deleted_and_placed(ranged: Ranged, tmp_path, monkeypatch) -> None:
+    monkeypatch.setattr("everypoint.interfaces.viewer.beside.carried", lambda *_: {})
+    (measures := tmp_path / "clip.measure.yaml").write_text(comment := "distances:  # of the body\n- [nose, tail]\n")
+    page, table = ranged("t,x,y,id\n5,20,24,nose\n6,40,30,tail\n7,9,9,ear\n")
+    expect(page.locator("#message")).to_contain_text("Press Place in their rows")
+    rename(page, "tail", "tip")
+    page.locator("#rows .lost", has_text="ear").locator(".delete").click()
+    page.locator("#rows .lost", has_text="nose").locator(".place").click()
+    page.mouse.click(*at(page, 30, 12))
+    expect(page.locator("#rows .lost .name")).to_have_text(["tip"])
+    expect(page.locator("#chosen p")).to_contain_text("nose")
+    save(page)
+    assert re.fullmatch(r"t,x,y,id\n5,20,24,nose\n100,(30|29\.9).*,nose\n6,40,30,tip\n", table.read_text())
+    assert measures.read_text() == comment.replace("tail", "tip")
+
+
 def test_an_object_is_deleted_in_all_frames_and_its_table_is_kept(ranged: Ranged, tmp_path, monkeypatch) -> None:
     monkeypatch.setattr(ObjectTool, "_take", lambda *_: None)  # no masks are needed
     text = "t,x,y,object\r\n60,5,5,car\r\n105,6,6,car\r\n110,7.50,7,bus\r\n"
@@ -189,11 +236,11 @@ def test_an_object_is_deleted_in_all_frames_and_its_table_is_kept(ranged: Ranged
 
 def test_the_page_and_the_server_give_trackers_the_same_places(visit, tmp_path):
     draw, cases = random.Random(0), []
-    for _ in range(200):
+    for _ in range(400):
         meta = replace(META, start=draw.randrange(12), stride=draw.randrange(1, 4), frames=draw.randrange(2, 8))
         query, *others = draw.sample(range(30), 7)
         occlusions = [Place(t, visible=False, until=draw.choice([None, t + draw.randrange(15)])) for t in others[3:]]
-        point = Marked("a", [Place(query, 1, 2), *occlusions, *(Place(t, 3, 4) for t in others[:3])])
+        point = Marked("a", [Place(query, 1, 2), *occlusions, *(Place(t, 3, 4) for t in others[: draw.randrange(4)])])
         labels, places = (of["places"] for of in points_data([point, *in_use([point], meta)]))
         cases.append(([labels, {"start": meta.start, "stride": meta.stride, "frames": meta.frames}], places))
     script = """async (cases) => {

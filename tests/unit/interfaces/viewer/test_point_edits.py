@@ -252,3 +252,37 @@ def test_unsaved_work_whose_points_count_the_frames_in_use_comes_back(opened: Op
     opened(start=8, frames=4).save()
     labels = [(row["t"], row["id"], row["note"]) for row in rows_in(table)]
     assert labels == [("1", "nose", "a"), ("2", "tip", "b"), ("10", "tip", ""), ("9", "nose", "c"), ("10", "nose", "")]
+
+
+def test_unsaved_work_follows_a_point_that_another_range_has_renamed(opened: Opener, table: Path) -> None:
+    table.write_text(NOSE)
+    first = opened(frames=4)
+    places = [*first.of_kind("point")["point:nose"]["places"], {"t": 3, "x": 1, "y": 2, "visible": True}]
+    change(first, "point:nose", places=places)
+    change(later := opened(start=8, frames=4), "point:nose", name="snout")
+    later.save()
+    opened(frames=4).save()
+    assert [row["t"] + row["id"] for row in rows_in(table)] == ["1snout", "2tail", "9snout", "3snout"]
+
+
+@pytest.mark.parametrize("name", ["tip", "tip|end"])
+def test_a_rename_keeps_the_other_ends_of_a_line(opened: Opener, table: Path, name: str) -> None:
+    text = "t,x,y,id,group,line_to\n1,5,6,m/nose,m,tail|paw| ear\n2,7,8,tail,m,\n2,9,9,m/ear,m,\n"
+    table.write_text(text)
+    change(document := opened(), "point:tail", name=name)
+    document.save()
+    assert table.read_text() == text.replace("tail", name)
+    assert opened().of_kind("point")["point:m/nose"]["lines"] == [name, "m/ear"]
+
+
+def test_measures_keep_their_comments_their_link_and_their_mode(opened: Opener, tmp_path: Path) -> None:
+    text = "# by hand\r\ncapture_fps: 240 # slow\r\ndistances:\r\n- [a, b]\r\n# the knee\r\nangles: [[a, b, c]]\r\n"
+    (shared := tmp_path / "shared.yaml").write_bytes(text.encode())
+    shared.chmod(0o660)
+    (tmp_path / "clip.measure.yaml").symlink_to(shared)
+    document = opened()
+    ((key, item),) = document.of_kind("measure").items()
+    document.edit([Change(key, item, item | {"options": {"capture_fps": 120, "distances": [["a", "b"], ["1", "c"]]}})])
+    assert document.save() == ["clip.measure.yaml"]
+    expected = "# by hand\r\ncapture_fps: 120.0 # slow\r\ndistances: [[a, b], ['1', c]]\r\n# the knee\r\n"
+    assert (shared.read_bytes().decode(), shared.stat().st_mode & 0o777) == (expected, 0o660)

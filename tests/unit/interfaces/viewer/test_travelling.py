@@ -177,7 +177,27 @@ def test_a_long_video_that_is_gone_shows_its_tracks_without_frames(visit, projec
     assert "mouse/tail" in download(page, "csv").read_text()
     page.mouse.click(*at(page, 30, 20))
     expect(page.locator("#message")).to_contain_text("the frames of clip cannot be read")
+    page.click("#export")
+    page.select_option("#which", "quick")
+    with page.expect_download() as stored:
+        page.click("#export-dialog .main")
+    assert "mouse/tail" in stored.value.path().read_text()
     made.OPENED.pop().close()  # which ends the request that waits for news
+
+
+def test_a_video_that_is_copied_into_place_is_found_at_the_next_visit(project, tmp_path):
+    (project / "clip").rename(tmp_path / "away")
+    browser = client(project / "results")
+    assert "clip is missing" in browser.get("videos/0").json()["notice"]
+    (tmp_path / "away").rename(project / "clip")
+    assert browser.get("videos/0").json()["notice"] == ""
+
+
+def test_a_table_that_is_a_link_out_of_the_project_is_saved_only_after_asking(project, tmp_path):
+    table = project / "clip.queries.csv"
+    table.symlink_to(table.rename(tmp_path / "shared.csv"))
+    browser = client(project / "results")
+    assert "outside the opened project" in put(browser, item_of(POINT), command="save")["error"]
 
 
 def test_unsaved_work_follows_a_move_but_not_a_copy(project, tmp_path):
