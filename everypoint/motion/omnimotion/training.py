@@ -130,13 +130,18 @@ class FieldTrainer(RayTrainer):
 
     @override
     def predicted(self, batch: Batch, parts: FrameParts) -> Tensor:
-        """Points [R, 2] in the frames j, composited from evenly spaced samples, for held-out errors and sweeps.
+        """Points [R, 2] in the frames j, composited from evenly spaced samples, for the sweeps of hard mining.
 
         As in the published code, samples that leave the depth range keep their weight here, although the flow loss
         masks them. A ray's nearest sample lies on the near plane, so that mask would drop it at the slightest motion
         and pull the prediction towards the centre of the frame.
         """
         return self.model.place(self._whole_ray(batch.xy_i, batch.i, parts), batch.j, parts).xy
+
+    @override
+    def held_out_points(self, batch: Batch, parts: FrameParts) -> Tensor:
+        """Those of the tracks. A composited ray that is not opaque ends near the centre of the frame instead."""
+        return self.inferred_points(batch, parts)
 
     @override
     def pixel_map(self) -> PixelMap:

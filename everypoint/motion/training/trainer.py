@@ -245,7 +245,7 @@ class Trainer:
         if not len(rows):
             return {"error": float("nan")}
         rows = rows[:: max(1, len(rows) // self.held_out_matches)]
-        error = self._errors(rows)
+        error = self._errors(rows, self.held_out_points)
         apart = errors_by_motion(sampler.gather(rows), error, sampler.camera, self.model.frame_size)
         return {"error": float(error.median())} | apart
 
@@ -257,6 +257,10 @@ class Trainer:
             parts = self.model.frame_parameters()
             batches = map(self.sampler.gather, rows.split(self.at_once))
             return torch.cat([(predict(batch, parts) - batch.xy_j).norm(dim=-1) for batch in batches])
+
+    def held_out_points(self, batch: Batch, parts: Any) -> Tensor:
+        """The points [B, 2] in the frames j whose error the log shows."""
+        return self.predicted(batch, parts)
 
     def inferred_points(self, batch: Batch, parts: Any) -> Tensor:
         """Points [B, 2] in the frames j, computed as for tracks. A subclass may compute :meth:`predicted` otherwise."""
