@@ -13,12 +13,13 @@ from everypoint.applications.exports import after_effects, blender, nuke
 from everypoint.applications.exports.crop import warn_of_crop
 from everypoint.applications.exports.footage import save_stabilised
 from everypoint.applications.exports.labels import save_labels
+from everypoint.applications.exports.shape_of_motion import save_shape_of_motion
 from everypoint.applications.measure.curves import measures_of
 from everypoint.applications.measure.plane import Plane, plane_of
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.rates import advice
 from everypoint.base.artifacts.stored_tracks import Tracks
-from everypoint.config.applications.exports import DERIVED, LABELS, MEASURES
+from everypoint.config.applications.exports import DERIVED, LABELS, MEASURES, SHAPE_OF_MOTION
 from everypoint.errors import InputError
 
 TEXTS: dict[str, Callable[[Plane, int], str]] = {
@@ -49,6 +50,8 @@ def write_derived(
 ) -> str:
     """Write a format of :data:`DERIVED`, and say what it holds. The options are those of ``everypoint export``."""
     known, count = DERIVED[kind], len(tracks.query_ids)
+    if kind == SHAPE_OF_MOTION:
+        return f"{count} tracks in {save_shape_of_motion(Path(out), tracks, video)} files"
     if "video" in known.options and not video:
         raise InputError(f"{kind} needs the frames", cure="name the video from which the tracks were made")
     if kind == MEASURES:

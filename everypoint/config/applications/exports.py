@@ -27,6 +27,7 @@ FORMATS = {
 }
 
 MEASURES, LABELS, STABILISED = "measures", "deeplabcut-labels", "stabilised-video"
+SHAPE_OF_MOTION = "shape-of-motion"
 DERIVED = {  # not the tracks, but what follows from them
     MEASURES: Format(".csv", options=("measure",)),
     LABELS: Format("", options=("video", "limit")),
@@ -36,6 +37,7 @@ DERIVED = {  # not the tracks, but what follows from them
         for what in ("corner-pin", "transform", "stabilise")
     },
     STABILISED: Format(".mp4", options=("video", "corners", "frame", "perspective")),
+    SHAPE_OF_MOTION: Format("", options=("video",)),
 }
 
 COLMAP, BLENDER_CAMERA, TAPVID3D = "colmap", "blender-camera", "tapvid3d"
@@ -63,6 +65,7 @@ PROGRAMS = {  # every format under the program that reads it, with what it conta
         )
     },
     "Pictures": {STABILISED: "Stabilised video (MP4)", STMAP: "STMaps of every pixel of this frame (OpenEXR)"},
+    "Shape of Motion": {SHAPE_OF_MOTION: "Tracks by query frame and target frame (.npy)"},
     "TAP-Vid": {"tapvid": "Annotations (.npz)"},
 }
 

@@ -77,7 +77,7 @@ def register(subparsers: argparse._SubParsersAction) -> None:
     single.add_argument("--scorer", metavar="NAME", help="deeplabcut: the name of your project's network")
     single.add_argument("--group", metavar="NAME", help="export only the tracks of this group")
     single.add_argument("--measure", type=Path, metavar="FILE", help="measures: a NAME.measure.yaml with the scale")
-    single.add_argument("--video", type=Path, help=f"{LABELS}, stabilised-video: the video that was tracked")
+    single.add_argument("--video", type=Path, help="the video that was tracked, if a format needs its frames or names")
     single.add_argument(
         "--corners",
         type=float,
