@@ -11,8 +11,10 @@ import torch
 from numpy.typing import ArrayLike
 from torch import Tensor
 
+from everypoint.applications.exports.ply import ply_text
 from everypoint.applications.propagate.result import Propagated
 from everypoint.applications.segmentation.objects import Objects
+from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.points import Corrections
 from everypoint.base.artifacts.users_files import writing
 from everypoint.base.host import system
@@ -31,6 +33,7 @@ from everypoint.pipeline.clip.clip import Clip
 from everypoint.pipeline.clip.dense import dense_depth
 from everypoint.pipeline.clip.models import blank_footage, footage_for, open_model
 from everypoint.pipeline.clip.opening import Video, open_footage, preset_in_force
+from everypoint.pipeline.clip.rendering import canonical_cloud, rendered
 from everypoint.pipeline.plan import in_process
 from everypoint.results import Dense, Geometry, Tracks
 
@@ -163,26 +166,50 @@ class Model:
             image, frame, mask=mask, warp=warp, shading=shading, objects=objects, mask_method=mask_method
         )
 
-    def dense(self, frame: int, *, cell: int = 1) -> Dense:
+    def dense(self, frame: int, *, cell: int = 1, mask: str | os.PathLike[str] | ArrayLike | None = None) -> Dense:
         """The position, visibility and depth of every pixel of a frame in all frames, as ``track(refine=False)`` gives.
 
         With ``cell=8``, only the centre of each 8 x 8 pixels of the original frame is tracked, which is 64 times less
-        work. Raises :class:`everypoint.errors.ResourceError` at once if the result does not fit into memory.
+        work. A ``mask`` saves the work for the pixels outside it, which are then never visible.
+        Raises :class:`everypoint.errors.ResourceError` at once if the result does not fit into memory.
         """
-        return self._clip.dense(frame, cell=cell)
+        return self._clip.dense(frame, cell=cell, mask=mask)
 
     @default_modes()
     def depth(self, frame: int, *, cell: int = 1) -> np.ndarray:
         """The pseudo-depth float32 [H, W] of every pixel of an original frame. A larger ``cell`` interpolates it."""
         return dense_depth(self.network, self.meta, frame, cell)
 
-    def save(self, path: str | os.PathLike[str], *, overwrite: bool = False) -> None:
+    @default_modes()
+    def render(self, frame: int, *, cell: int = 1) -> np.ndarray:
+        """A frame uint8 [H, W, 3] as OmniMotion's canonical field renders it. ``cell`` is as in :meth:`depth`.
+
+        A model has its colours after :func:`fit`, and in its file only on request; see :meth:`save`.
+        """
+        return rendered(self.network, self.meta, frame, cell)
+
+    @default_modes()
+    def export_volume(
+        self, path: str | os.PathLike[str], *, cell: int = 4, window: int | None = None, overwrite: bool = False
+    ) -> None:
+        """Write the surfaces of OmniMotion's canonical volume as a coloured point cloud, in a ``.ply`` file.
+
+        It has one point per ``cell`` x ``cell`` pixels of up to 16 frames. A long video needs ``window``.
+        """
+        if Path(path).suffix.lower() != ".ply":
+            raise InputError(f"{path} cannot be written", "a point cloud is a PLY file", "end the name with .ply")
+        self._map.require_window(window)
+        with writing(path, overwrite=overwrite):
+            atomic.write_text(path, ply_text(*canonical_cloud(self._window(window or 0), self.meta, cell)))
+
+    def save(self, path: str | os.PathLike[str], *, colours: bool = False, overwrite: bool = False) -> None:
         """Write the model, for :func:`load_model` or for ``everypoint.track(video, checkpoint=path)``.
 
+        With ``colours``, or the option ``model.field.keep_colours``, the file can :meth:`render` the video.
         ``overwrite`` is as in :meth:`Tracks.export`.
         """
         with writing(path, overwrite=overwrite):
-            files.save_model(path, self.network)
+            files.save_model(path, self.network, colours=colours)
 
 
 def fit(

@@ -182,6 +182,7 @@ class FieldOptions(Options):
     occlusion_th: Annotated[float, Field(gt=0, lt=1)] = Field(
         0.99, description="More opacity than this in front of a point occludes it."
     )
+    keep_colours: bool = Field(False, description="Keep its colours in the model's file, which then renders the video.")
 
     @property
     def plugin_encoding(self) -> str | None:

@@ -23,6 +23,7 @@ from everypoint.config.extensions.functions import passed_functions, passing
 from everypoint.config.extensions.used import installed_code, plugins_in
 from everypoint.config.models import ModelMethod
 from everypoint.errors import ArtifactError, MissingPackageError
+from everypoint.motion.colours import keeps_colours, record_colours
 from everypoint.motion.model import VideoModel
 from everypoint.motion.probes import CURE, check_probes, mapped_probes
 from everypoint.motion.restoring import restored_model
@@ -36,13 +37,19 @@ ARRAYS = ("xy", "visible", "first", "appearance", "taught", "key_times", "key_ed
 logger = logging.getLogger(__name__)
 
 
-def save_model(path: str | os.PathLike[str], model: VideoModel | WindowedModel) -> None:
-    """Write a model with everything needed to rebuild it, but without pictures of its video, since files are shared."""
+def save_model(path: str | os.PathLike[str], model: VideoModel | WindowedModel, *, colours: bool = False) -> None:
+    """Write a model with everything needed to rebuild it, but without pictures of its video, since files are shared.
+
+    A field keeps its colours if ``colours`` or its options ask for that.
+    """
     if isinstance(model, WindowedModel):
         inference = None if model.inference == model.window(0).inference else model.inference
-        copy_windows(model.path, path, {"inference": inference, "warnings": model.warnings}, _window_without_luma)
+        coloured = (_file_of(_content_of(model.window(number), colours=True)) for number in range(len(model.windows)))
+        convert = (lambda _: next(coloured)) if colours else _window_without_luma
+        copy_windows(model.path, path, {"inference": inference, "warnings": model.warnings}, convert)
         return
-    content = _content_of(model)
+    record_colours(model)
+    content = _content_of(model, colours=colours)
     atomic.write_with(path, lambda file: torch.save(content, file))
 
 
@@ -51,14 +58,14 @@ def checkpoint_entries(model: VideoModel) -> dict[str, Any]:
     return {AS_MODEL: _content_of(model)}
 
 
-def _content_of(model: VideoModel) -> dict[str, Any]:
+def _content_of(model: VideoModel, *, colours: bool = False) -> dict[str, Any]:
     """What the file of a model contains."""
     content: dict[str, Any] = {
         "schema_version": SCHEMA_VERSION,
         "frames": model.frames,
         "frame_size": list(model.frame_size),
         "options": model.options.depends(),
-        "state": _on_host(model.state_without_pictures()),
+        "state": _on_host(model.state_dict() if colours or keeps_colours(model) else model.state_without_pictures()),
     }
     if model.video is not None:
         content |= {"video": model.video.for_models, "preset": model.preset}
@@ -94,8 +101,12 @@ def _window_without_luma(file: bytes) -> bytes:
     content = torch.load(io.BytesIO(file), map_location="cpu", weights_only=True)
     if "luma" not in content.get("long_tracks", {}):
         return file
-    torch.save(_without_luma(content), changed := io.BytesIO())
-    return changed.getvalue()
+    return _file_of(_without_luma(content))
+
+
+def _file_of(content: dict[str, Any]) -> bytes:
+    torch.save(content, file := io.BytesIO())
+    return file.getvalue()
 
 
 def _on_host(state: dict[str, torch.Tensor]) -> dict[str, torch.Tensor]:

@@ -85,19 +85,22 @@ class FittedMap:
 
     def canonical(self, xy: Any, t: Any, window: int | None, *, choose_depth: bool) -> Tensor:
         """Canonical points."""
-        self._require_window(window)
+        self.require_window(window)
         return self._call(PixelMap.canonical, _points(xy, POSITION), [t], window, choose_depth, outputs=3)
 
     def from_canonical(self, points: Any, t: Any, window: int | None) -> Tensor:
         """Positions in frames t."""
-        self._require_window(window)
+        self.require_window(window)
         canonical = _points(points, CANONICAL)
         return self._call(PixelMap.from_canonical, canonical, [t], window, choose_depth=False, outputs=2)
 
     def _frames(self, values: Any) -> Tensor:
         return torch.as_tensor(self._bounds.frame_numbers(values))
 
-    def _require_window(self, window: int | None) -> None:
+    def require_window(self, window: int | None) -> None:
+        """Raise :class:`InputError` unless it is clear which canonical space is meant."""
+        if window not in (None, *range(len(self.windows))):
+            raise InputError(f"the model has no temporal window {window}", cure="pass an index into model.windows")
         if window is None and len(self.windows) > 1:
             what = f"each of this model's {len(self.windows)} temporal windows has its own canonical space"
             raise InputError(what, cure="pass window, an index into model.windows")

@@ -47,6 +47,12 @@ class WindowedModel:
             self._frames = frames
             self.window.cache_clear()
 
+    def prepare_windows(self, prepare: Callable[[VideoModel], VideoModel]) -> None:
+        """Pass each window through a function when it is loaded."""
+        load = self._load
+        self._load = lambda file: prepare(load(file))
+        self.window.cache_clear()
+
     def _window(self, number: int) -> VideoModel:
         model = self._load(read_window(self.path, self._index, number))
         if not covers(model.frames, model.frame_size, (len(self.windows[number]), *self.frame_size)):

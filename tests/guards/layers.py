@@ -66,7 +66,7 @@ ORDERS = {
     ),
     "everypoint.motion": (
         "layers model training.camera",
-        "restoring training.batches",
+        "colours restoring training.batches",
         "cadex.losses cadex.networks omnimotion.losses omnimotion.networks",
         "cadex.method omnimotion.method on_tracks.lattice",  # so no method imports a back end
         "backends",

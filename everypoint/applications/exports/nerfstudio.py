@@ -3,10 +3,10 @@
 import json
 
 from everypoint.applications.exports.blender_camera import in_blender_axes
+from everypoint.applications.exports.ply import ply_text
 from everypoint.applications.reconstruction.result import Geometry, Shot
 
 POINTS = "sparse_pc.ply"
-PROPERTIES = "float x", "float y", "float z", "uchar red", "uchar green", "uchar blue"
 
 
 def files_of(geometry: Geometry, shot: Shot, names: list[str]) -> dict[str, str]:
@@ -19,7 +19,5 @@ def files_of(geometry: Geometry, shot: Shot, names: list[str]) -> dict[str, str]
         for name, pose in zip(names, poses.tolist(), strict=True)
     ]
     transforms = {"camera_model": "OPENCV", **inner, "ply_file_path": POINTS, "frames": frames}
-    header = ["ply", "format ascii 1.0", f"element vertex {len(points)}", *(f"property {of}" for of in PROPERTIES)]
-    vertices = zip(points.tolist(), geometry.colours[geometry.points_of(shot)].tolist(), strict=True)
-    rows = [f"{x:.7g} {y:.7g} {z:.7g} {r} {g} {b}" for (x, y, z), (r, g, b) in vertices]
-    return {"transforms.json": json.dumps(transforms, indent=1), POINTS: "\n".join([*header, "end_header", *rows, ""])}
+    cloud = ply_text(points, geometry.colours[geometry.points_of(shot)])
+    return {"transforms.json": json.dumps(transforms, indent=1), POINTS: cloud}

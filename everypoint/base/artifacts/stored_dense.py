@@ -67,6 +67,12 @@ class Dense:
         """The same tracks with a confidence [T, h, w] from 0 to 1, rounded as in their file."""
         return replace(self, confidence=_of_levels(_levels(confidence)))
 
+    def within(self, cells: np.ndarray) -> Self:
+        """The same tracks for some cells, bool [h, w]. The others are never visible, and have no depth."""
+        confidence = None if self.confidence is None else self.confidence * cells
+        depth = None if self.depth is None else np.where(cells, self.depth, np.float32(np.nan))
+        return replace(self, visible=self.visible & cells, confidence=confidence, depth=depth)
+
     def __len__(self) -> int:
         """The number of frames."""
         return len(self.steps)

@@ -48,6 +48,7 @@ IN_GUIDES = [
     "model.field.occlusion_th",
     "model.field.samples",
     "model.field.use_max_loc",
+    "model.field.keep_colours",
     "model.losses.colour",
     "model.losses.depth",
     "model.losses.depth_prior",

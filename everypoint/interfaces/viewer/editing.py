@@ -76,7 +76,8 @@ def exchange(asked: Asked) -> Any:
     save = functools.partial(video.save, outside=sent.outside)
     commands: dict[str, Callable[[], Any]] = {"undo": document.undo, "redo": document.redo, "save": save}
     saved = commands[sent.command]() if sent.command else None
-    state = document.state(sent.since) | {"saved": saved, "outdated": not video.snapshot.is_current()}
+    state = document.state(sent.since)
+    state |= {"saved": saved, "outdated": not video.snapshot.is_current()}
     state |= {"cuts": video.tracks.cuts, "files": [*state["problems"], *video.work.file_notices()]}
     return state | {"objects": video.objects.state(), "paint": video.paint.state(), "tasks": video.tasks.state()}
 

@@ -37,6 +37,7 @@ from everypoint.pipeline.clip.arguments import Marks, Points, asked_objects, ask
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.geometry import geometry_for, reconstructed, settled
 from everypoint.pipeline.clip.horizons import track_ahead
+from everypoint.pipeline.clip.mask_arguments import asked_masks, cells_in_mask
 from everypoint.pipeline.clip.objects import checked_objects, segmented, segmented_masks
 from everypoint.pipeline.clip.parts import WholeAnswer
 from everypoint.pipeline.clip.queries import QuerySet
@@ -461,10 +462,11 @@ class Clip:
             yield replace(draft, **fields_of(live.rows), meta=self.tracker.made), live.final
 
     @default_modes()
-    def dense(self, frame: int, *, cell: int = 1) -> Dense:
+    def dense(self, frame: int, *, cell: int = 1, mask: str | os.PathLike[str] | ArrayLike | None = None) -> Dense:
         """Track every pixel of a frame through the clip. Models do so as in :meth:`Model.dense`, also imported ones.
 
         Only they take ``cell``. Other presets always work in cells of 2 px, and interpolate between them.
+        Pixels outside a ``mask``, which is given as to :meth:`track`, are never visible.
 
         Raises :class:`InputError` for a frame that does not exist, for presets that have neither a model nor cheap
         flows, and with flows for more than 256 frames.
@@ -473,14 +475,20 @@ class Clip:
         >>> xy.shape, visible.shape
         ((48, 64, 2), (48, 64))
         """
-        if not self.preset.fits_model and not self.preset.reads_checkpoint:
-            if cell != 1:
-                raise InputError(f"the preset {self.name} has cells of its own", cure="pass cell only to a model")
-            return Dense(**vars(self.tracker.dense(frame)))
-        from everypoint.pipeline.clip.dense import dense_tracks
+        frame = self.meta.bounds.frame(frame)
+        inside = asked_masks(self.footage, mask)(frame)
+        if inside is not None and not inside.any():
+            raise InputError(f"the mask marks nothing in frame {frame}", cure="choose another frame or mask")
+        if self.preset.fits_model or self.preset.reads_checkpoint:
+            from everypoint.pipeline.clip.dense import dense_tracks
 
-        tracker = self.unrefined.tracker if self.preset.fits_model else self.tracker
-        return Dense(**vars(dense_tracks(tracker, self.model, frame, cell)))
+            tracker = self.unrefined.tracker if self.preset.fits_model else self.tracker
+            found = dense_tracks(tracker, self.model, frame, cell, inside)
+        elif cell == 1:
+            found = self.tracker.dense(frame)
+        else:
+            raise InputError(f"the preset {self.name} has cells of its own", cure="pass cell only to a model")
+        return Dense(**vars(found if inside is None else found.within(cells_in_mask(inside, found.visible.shape[1:]))))
 
 
 def _steps_to_cache(frames: np.ndarray, preset: Preset) -> int:

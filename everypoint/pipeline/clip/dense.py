@@ -13,15 +13,16 @@ from everypoint.base.artifacts.stored_dense import Dense
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.base.host.progress import amount, counted
 from everypoint.base.numerics.bounds import as_numbers
-from everypoint.base.track_arrays import batches
+from everypoint.base.track_arrays import rows_of
 from everypoint.config.cost import POINTS_AT_ONCE
 from everypoint.config.trackers import ImportedPreset
 from everypoint.errors import InputError, ResourceError
-from everypoint.geometry import cell_centres, index_to_raster, queries_to_index
+from everypoint.geometry import cell_centres, index_to_raster
 from everypoint.motion.imported import read_checkpoint
-from everypoint.motion.inference.readout import model_depths
+from everypoint.motion.inference.readout import depths_at
 from everypoint.motion.model import VideoModel
 from everypoint.motion.windows import WindowedModel, model_at, with_depth
+from everypoint.pipeline.clip.mask_arguments import cells_in_mask
 from everypoint.pipeline.jobs.costs import DENSE_PEAK_BYTES
 from everypoint.trackers.clip import ClipTracker
 
@@ -30,16 +31,18 @@ POSITIONS_AT_ONCE = 2**22  # of a block of points in all frames; each block load
 logger = logging.getLogger(__name__)
 
 
-def dense_tracks(tracker: ClipTracker, model: VideoModel | WindowedModel | Path, frame: int, cell: int) -> Dense:
+def dense_tracks(
+    tracker: ClipTracker, model: VideoModel | WindowedModel | Path, frame: int, cell: int, mask: np.ndarray | None
+) -> Dense:
     """What an unrefined ``tracker`` and its model answer for the centres of a frame's cells of ``cell`` px.
 
-    A path is that of a published or imported checkpoint.
+    A path is that of a published or imported checkpoint. With a ``mask``, only its cells and their neighbours are
+    tracked, between which its pixels are interpolated.
     """
     meta = tracker.meta
-    frame, cell = meta.bounds.frame(frame), _checked_cell(cell)
-    cells = _cells(meta, cell)
+    cells = cells_of(meta, cell)
     if (needed := DENSE_PEAK_BYTES * meta.frames * math.prod(cells)) > (free := free_memory()):
-        cure = f"set cell to {math.ceil(cell * math.sqrt(needed / max(free, 1)))}, or use fewer frames"
+        cure = f"set cell to {math.ceil(int(cell) * math.sqrt(needed / max(free, 1)))}, or use fewer frames"
         raise ResourceError(f"the dense tracks of {meta.name} need {amount(needed)}", f"{amount(free)} are free", cure)
     tracker.prepare()  # which explains a missing checkpoint
     if isinstance(model, Path):
@@ -48,10 +51,12 @@ def dense_tracks(tracker: ClipTracker, model: VideoModel | WindowedModel | Path,
         )
     queries = _queries(meta, frame, cells)
     shape, grid = (meta.frames, len(queries)), (meta.frames, *cells)
-    moved, visible = np.empty((*shape, 2), np.float32), np.empty(shape, bool)
-    confidence, depth = np.empty(shape, np.float32), np.empty(shape, np.float32)
+    moved, visible = np.zeros((*shape, 2), np.float32), np.zeros(shape, bool)
+    confidence, depth = np.zeros(shape, np.float32), np.full(shape, np.nan, np.float32)
     block = max(1, min(POINTS_AT_ONCE, POSITIONS_AT_ONCE // meta.frames))
-    for rows in counted(batches(len(queries), block), "dense tracks", "blocks", logger):
+    wanted = np.ones(cells, bool) if mask is None else cells_in_mask(mask, cells)
+    wanted = cv2.dilate(wanted.view(np.uint8), np.ones((3, 3), np.uint8)).ravel()
+    for rows in counted(rows_of(wanted, block), "dense tracks", "blocks", logger):
         found = with_depth(tracker.track(queries[rows], [""] * len(queries[rows])), model)
         moved[:, rows], visible[:, rows] = found.xy - queries[rows, 1:], found.visible
         confidence[:, rows], depth[:, rows] = found.confidence, found.depth
@@ -61,23 +66,19 @@ def dense_tracks(tracker: ClipTracker, model: VideoModel | WindowedModel | Path,
 
 
 def dense_depth(model: VideoModel | WindowedModel, meta: VideoMeta, frame: int, cell: int) -> np.ndarray:
-    """The depths float32 [H, W] of a frame's tracks in that frame, interpolated between cells of ``cell`` px."""
-    cells = _cells(meta, _checked_cell(cell))
+    """The pseudo-depths float32 [H, W] of a frame, interpolated between cells of ``cell`` px."""
     single, t = model_at(model, meta.bounds.frame(frame))
-    queries = queries_to_index(_queries(meta, t, cells), meta.original_size, single.frame_size)
-    return cv2.resize(model_depths(single, queries, range(t, t + 1)).reshape(cells), meta.original_size[::-1])
+    xy = cell_centres(cells_of(meta, cell), single.frame_size).numpy()
+    return cv2.resize(depths_at(single, xy, np.array(t)), meta.original_size[::-1])
 
 
-def _checked_cell(cell: int) -> int:
+def cells_of(meta: VideoMeta, cell: int) -> tuple[int, int]:
+    """The rows and columns of cells of ``cell`` px in an original frame. Validates ``cell``."""
     number = as_numbers(cell)
     if number is None or number.size != 1 or not (number.item() >= 1 and number.item().is_integer()):
         raise InputError(f"cell must be a positive whole number of pixels, not {cell!r}")
-    return int(number.item())
-
-
-def _cells(meta: VideoMeta, cell: int) -> tuple[int, int]:
-    """The rows and columns of cells of ``cell`` px in an original frame."""
-    return max(1, meta.original_height // cell), max(1, meta.original_width // cell)
+    side = int(number.item())
+    return max(1, meta.original_height // side), max(1, meta.original_width // side)
 
 
 def _queries(meta: VideoMeta, frame: int, cells: tuple[int, int]) -> np.ndarray:

@@ -5,12 +5,14 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
+import cv2
 import numpy as np
 
 from everypoint.base.numerics.conversion import to_numpy
 from everypoint.data.video.masks import MAX_CHANNELS, foreground
 from everypoint.data.video.paths import is_image_name
 from everypoint.errors import InputError
+from everypoint.geometry import resize_nearest
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.queries import Masks, masks_of
 
@@ -49,3 +51,10 @@ def _images_in(mask: Any) -> Any:
         return mask if is_sequence else [to_numpy(mask)]
     except ValueError as error:
         raise InputError("the mask is neither an image nor a sequence of images") from error
+
+
+def cells_in_mask(mask: np.ndarray, cells: tuple[int, ...]) -> np.ndarray:
+    """Which of the cells [h, w] that tile a frame have any pixel of its mask."""
+    rows, columns = cells
+    mask = resize_nearest(mask, (max(rows, mask.shape[0]), max(columns, mask.shape[1])))
+    return np.asarray(cv2.resize(mask.astype(np.float32), (columns, rows), interpolation=cv2.INTER_AREA) > 0)

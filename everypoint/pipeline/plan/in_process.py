@@ -1,6 +1,7 @@
 """Fits a model or runs any other stage in this process, without Snakemake."""
 
 import contextlib
+import functools
 import hashlib
 import logging
 import os
@@ -32,6 +33,7 @@ from everypoint.data.video.decoding.decode import STILL_FPS
 from everypoint.data.video.frame_cache import FrameCache
 from everypoint.data.video.views import window
 from everypoint.errors import ConfigError, nearest
+from everypoint.motion.colours import recording_colours, restore_colours
 from everypoint.motion.windows import WindowedModel
 from everypoint.pipeline.clip.clip import Clip
 from everypoint.pipeline.clip.footage import Footage
@@ -79,13 +81,16 @@ def fit(
             (kept := Store.of(work, store)).register(work)
             objects_key = fingerprint_of(labels_key(labels, meta)) if labels else ""
             given |= {"store": kept, "frames": _frames_key(footage), "objects_key": objects_key}
-        with _in_callers_process():
+        with _in_callers_process(), recording_colours() as colours:
             runner = Runner(replace(footage, frames=frames), work, thread_count(), **given)
             inputs = _tracker_inputs(runner, footage, name, preset)
         clip = Clip.of(footage, name, preset, **inputs, reuse=reuse)
         clip.model.inference = stored_options(preset, footage)  # a model in the folder may have had others
         if isinstance(clip.model, WindowedModel):  # its files are read on demand
+            clip.model.prepare_windows(functools.partial(restore_colours, colours))
             weakref.finalize(clip.model, cleaning.pop_all().close)
+        else:
+            restore_colours(colours, clip.model)
         return clip
 
 

@@ -120,3 +120,19 @@ def test_cells_pairs_and_wrong_arguments(monkeypatch):
     with pytest.raises(ResourceError, match="[sS]et cell to 3,"):
         model.dense(0)
     assert model.dense(0, cell=3).visible.shape == (4, 10, 16)
+
+
+@pytest.mark.parametrize("cell", [1, 4])
+def test_a_mask_saves_the_work_for_other_pixels(cell, monkeypatch):
+    model, mask, tracked = fit(), np.zeros((32, 48), bool), []
+    mask[9:15, 18:27] = True
+    whole, with_depth = model.dense(1, cell=cell), dense_module.with_depth
+    monkeypatch.setattr(dense_module, "with_depth", lambda *given: tracked.append(given[0]) or with_depth(*given))
+    part = model.dense(1, cell=cell, mask=torch.tensor(mask))
+    assert len(tracked[0].queries) < whole.visible[0].size / 4
+    np.testing.assert_allclose(part.at(3)[0][mask], whole.at(3)[0][mask], atol=2 * ROUNDING)
+    np.testing.assert_array_equal(part.at(3)[1][mask], whole.at(3)[1][mask])
+    assert (part.visible[1] == np.isfinite(part.depth[1])).all()
+    assert mask.sum() <= part.at(1)[1].sum() <= (mask.sum() if cell == 1 else 8 * 12)
+    with pytest.raises(InputError, match="marks nothing in frame 1"):
+        model.dense(1, mask={0: mask})

@@ -42,8 +42,8 @@ SMALL = {
     "optimize": {"steps": 4, "learning_rate": 0.05},
 }
 TRAINING = re.compile(r"model\.|optimize\.|long_tracks\.losses\.")
-# These are tested in training/ and backends/.
-OF_THE_LOOP = re.compile(r"optimize\.(max_seconds|early_stop|roll_back|log_every|matmul|precision)")
+# These are tested in training/, backends/ and test_rendering.py.
+OF_THE_LOOP = re.compile(r"optimize\.(max_seconds|early_stop|roll_back|log_every|matmul|precision)|.*keep_colours")
 LIMITS = {"gradient_clip": 1e-6, "least_depth": 100.0, "per_frames": 3, "steps": 5, "refresh": 9}  # these bind
 LIMITS |= {"extra_losses": {"loss": 1.0}, "match_weights": "rule", "encoding": "encoding", "network": "network"}
 LIMITS |= {"plugin_options": {"loss": {"power": 2}}}
