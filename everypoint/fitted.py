@@ -267,7 +267,7 @@ def load_model(
 
     A checkpoint is a model too, and the folder ``in-progress`` of an unfinished fit stands for its last one.
     The file is all that the model needs. With its ``video``, tracks are also refined if they were before it was saved.
-    That may be the whole video or exactly the frames of the fit, in any format.
+    Pass the whole video, in any format: the model knows its range.
     An encoding or a network that was passed to :func:`fit` must be in ``plugins`` again.
     Raises :class:`everypoint.errors.EverypointError` for another file, or for another video than the model's.
     """

@@ -82,18 +82,19 @@ def test_a_model_answers_only_for_its_own_range(start, tmp_path):
     for t, frame in enumerate(FRAMES):
         cv2.imwrite(str(folder / f"{t}.jpg"), frame[..., ::-1])
     (fitted := fit(video, options={"features": None}, start=start, max_frames=4)).save(path := tmp_path / "model.pt")
-    own = FRAMES[start : start + 4]
-    write_mp4(excerpt := tmp_path / "excerpt.mp4", own, 25.0, crf=28)
-    for same in (video, folder, FRAMES, own, list(own), excerpt):
+    write_mp4(copy := tmp_path / "copy.mp4", FRAMES[: start + 4], 25.0, crf=28)
+    for same in (video, folder, FRAMES, iter(FRAMES), copy):
         found = everypoint.load_model(path, same).track(POINTS[:2], refine=False)
         assert np.array_equal(found.xy, fitted.track(POINTS[:2], refine=False).xy)
     for whole in (video, folder, FRAMES):
         for other in ({"start": start + 1}, {"stride": 2}):
             with pytest.raises(InputError, match=f"fitted to frames {start} to {start + 3}, not to frames"):
                 everypoint.open_clip(whole, checkpoint=path, **other)
-    for other in (FRAMES[start + 1 : start + 5], FRAMES[6:], FRAMES[1:]):
+    for other in (FRAMES[1:], FRAMES[4:]):
         with pytest.raises(InputError, match="which show other things"):
             everypoint.load_model(path, other)
+    with pytest.raises(InputError, match="needs the whole video" if start else "which show other things"):
+        everypoint.load_model(path, FRAMES[2:6])
 
 
 @pytest.mark.slow

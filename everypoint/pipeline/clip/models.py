@@ -37,7 +37,6 @@ from everypoint.pipeline.clip.runs import is_results, results_around
 from everypoint.pipeline.jobs.device import torch_device
 
 RESIZED = "resized"  # beside the options of inference: the frames had an exact size
-FROM_THE_START = 0, 1  # start and stride
 
 logger = logging.getLogger(__name__)
 
@@ -111,7 +110,7 @@ def stored_options(preset: ModelPreset, footage: Footage) -> dict[str, Any]:
 def footage_for(saved: Saved, video: Video, fps: float, frames: Mapping[str, Any]) -> Footage:
     """The frames of a video that a model was fitted to, unless ``frames`` has other options."""
     footage = open_footage(video, fps, _options_of_fit(saved, video) | changed(frames), "open_clip", saved.preset)
-    _check_range(saved, footage)
+    _check_range(saved, footage.meta)
     is_same = not hashes_conflict(saved.meta.source_hash, footage.meta.source_hash)
     if is_same and saved.model.inference and not changed(frames):  # the fit may have had another threshold for cuts
         return replace(footage, meta=replace(footage.meta, cuts=saved.meta.cuts))
@@ -119,14 +118,15 @@ def footage_for(saved: Saved, video: Video, fps: float, frames: Mapping[str, Any
 
 
 def _options_of_fit(saved: Saved, video: Video) -> dict[str, Any]:
-    """The options that select a model's frames in its whole video, or in one that consists of them alone."""
+    """The options that select a model's frames in its whole video; raises :class:`InputError` for an excerpt."""
     if is_results(video):
         return {}
     meta = saved.meta
     if isinstance(video, ListedClip):
         meta = replace(meta, start=max(0, meta.start - (video.entry.listing.episode_start or 0)))
-    elif _range_of(meta) != FROM_THE_START and _count_frames(video) == meta.frames:
-        meta = replace(meta, start=0, stride=1)
+    elif meta.used_range != range(meta.frames) and _count_frames(video) == meta.frames:
+        why = f"it was fitted to {_frames_text(meta)}, and this one has only {meta.frames} frames"
+        raise InputError(f"{saved.path} needs the whole video", why, "pass that, and the model finds its frames in it")
     return frames_options(meta, resized=saved.resized)
 
 
@@ -146,7 +146,7 @@ def blank_footage(saved: Saved) -> Footage:
 
 def check_video(saved: Saved, footage: Footage) -> None:
     """Raise :class:`InputError` unless a model was fitted to these frames, or to a copy of them in another format."""
-    _check_range(saved, footage)
+    _check_range(saved, footage.meta)
     own, meta = saved.meta, footage.meta
     if not own.source_hash or digest_of(own.source_hash) == digest_of(meta.source_hash):
         return
@@ -159,11 +159,9 @@ def check_video(saved: Saved, footage: Footage) -> None:
         logger.warning("%s was fitted to %s, whose content differs from that of %s", saved.path, own.name, meta.name)
 
 
-def _check_range(saved: Saved, footage: Footage) -> None:
+def _check_range(saved: Saved, meta: VideoMeta) -> None:
     """Raise :class:`InputError` unless the frames have a model's count and size, and its place in their source."""
-    own, meta = saved.meta, footage.meta
-    is_same_file = own.source_hash == meta.source_hash and not isinstance(footage.source, np.ndarray)
-    is_excerpt = _range_of(meta) == FROM_THE_START and not is_same_file
+    own = saved.meta
     has_same_packets = RangeHash.parse(own.source_hash) and digest_of(own.source_hash) == digest_of(meta.source_hash)
     has_moved = (
         has_same_packets and own.stride == meta.stride
@@ -171,12 +169,8 @@ def _check_range(saved: Saved, footage: Footage) -> None:
     if (meta.frames, meta.size) != (own.frames, own.size):
         why = f"it has {own.frames} frames of {own.width}x{own.height}, not {meta.frames} of {meta.width}x{meta.height}"
         raise _other_video(saved, meta, why)
-    if own.source_hash and _range_of(own) != _range_of(meta) and not (is_excerpt or has_moved):
+    if own.source_hash and own.used_range != meta.used_range and not has_moved:
         raise _other_video(saved, meta, f"it was fitted to {_frames_text(own)}, not to {_frames_text(meta)}")
-
-
-def _range_of(meta: VideoMeta) -> tuple[int, int]:
-    return meta.start, meta.stride
 
 
 def _frames_text(meta: VideoMeta) -> str:
