@@ -48,7 +48,8 @@ def entry(path):
 
 
 def known_early(meta):
-    return {name: value for name, value in dataclasses.asdict(meta).items() if name not in ("cuts", "warnings")}
+    late = "cuts", "signature", "warnings"  # which need a pass through all frames
+    return {name: value for name, value in dataclasses.asdict(meta).items() if name not in late}
 
 
 def assert_same(item, options, megabytes):
