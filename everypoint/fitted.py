@@ -1,7 +1,7 @@
 """Motion models in Python: ``everypoint.fit`` and ``everypoint.load_model``."""
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Literal, overload
@@ -11,8 +11,10 @@ import torch
 from numpy.typing import ArrayLike
 from torch import Tensor
 
+from everypoint.applications.exports.ply import ply_text
 from everypoint.applications.propagate.result import Propagated
 from everypoint.applications.segmentation.objects import Objects
+from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.points import Corrections
 from everypoint.base.artifacts.users_files import writing
 from everypoint.base.host import system
@@ -26,11 +28,12 @@ from everypoint.motion import files
 from everypoint.motion.fitted_map import FittedMap, Mapped
 from everypoint.motion.model import VideoModel
 from everypoint.motion.windows import WindowedModel
-from everypoint.pipeline.clip.arguments import checked_device
+from everypoint.pipeline.clip.arguments import Points, checked_device
 from everypoint.pipeline.clip.clip import Clip
 from everypoint.pipeline.clip.dense import dense_depth
 from everypoint.pipeline.clip.models import blank_footage, footage_for, open_model
 from everypoint.pipeline.clip.opening import Video, open_footage, preset_in_force
+from everypoint.pipeline.clip.rendering import canonical_cloud, rendered
 from everypoint.pipeline.plan import in_process
 from everypoint.results import Dense, Geometry, Tracks
 
@@ -49,7 +52,7 @@ class Model:
     def __init__(self, clip: Clip, *, has_frames: bool = True) -> None:
         self._clip, self._has_frames, self.meta = clip, has_frames, clip.meta
         self.network: VideoModel | WindowedModel = clip.model
-        self._map = FittedMap(self.network, self.meta.original_size, self.meta.cuts, self.meta.interruptions)
+        self._map = FittedMap(self.network, self.meta.bounds, self.meta.cuts, self.meta.interruptions)
 
     def __repr__(self) -> str:
         height, width = self.meta.original_size
@@ -57,7 +60,7 @@ class Model:
 
     def track(
         self,
-        points: ArrayLike | None = None,
+        points: Points = None,
         ids: Sequence[str] | None = None,
         corrections: Corrections | None = None,
         *,
@@ -65,6 +68,10 @@ class Model:
         mask: str | os.PathLike[str] | ArrayLike | None = None,
         query_frame: int = 0,
         refill: bool | int = False,
+        random: int | None = None,
+        moving: float | None = None,
+        every: int | None = None,
+        horizon: int | None = None,
         refine: bool = True,
         objects: Objects | None = None,
         geometry: Geometry | bool | None = None,
@@ -74,9 +81,12 @@ class Model:
         Refinement and the vote on visibility need the video. Without ``refine`` the model alone answers, much faster.
         """
         clip = self._clip if refine else self._clip.unrefined
-        if geometry and not self._has_frames:
-            raise InputError("the model cannot use geometry without its video", cure="pass the video to load_model")
+        if geometry:
+            self._require_video("use geometry")
+        if moving:
+            self._require_video("tell what moves")
         where: dict[str, Any] = {"grid": grid, "mask": mask, "query_frame": query_frame, "refill": refill}
+        where |= {"random": random, "moving": moving, "every": every, "horizon": horizon}
         found = clip.track(points, ids, corrections, objects=objects, geometry=self._has_frames and geometry, **where)
         return found if self._has_frames else replace(found, frames=None)
 
@@ -105,6 +115,7 @@ class Model:
         ``full=True`` returns a named tuple of tensors: ``xy`` [..., 2], and ``visible`` [...] and ``depth`` [...] as
         ``track(refine=False)`` gives them. The depth has gradients too.
         """
+        xy, i, j = (list(given) if isinstance(given, Iterator) else given for given in (xy, i, j))
         there = self._map.map(xy, i, j, window, choose_depth=choose_depth)
         return Mapped(there, *self._map.visible_and_depth(xy, i, j, window)) if full else there
 
@@ -131,6 +142,10 @@ class Model:
         """
         return list(self._window(window).fitted_on or [])
 
+    def _require_video(self, action: str) -> None:
+        if not self._has_frames:
+            raise InputError(f"the model cannot {action} without its video", cure="pass the video to load_model")
+
     def _window(self, number: int) -> VideoModel:
         return self.network.window(number) if isinstance(self.network, WindowedModel) else self.network
 
@@ -146,32 +161,55 @@ class Model:
         mask_method: str | None = None,
     ) -> Propagated:
         """Carry a mask or paint through all frames, as :meth:`everypoint.Clip.propagate` does."""
-        if not self._has_frames:
-            raise InputError("the model cannot propagate without its video", cure="pass the video to load_model")
+        self._require_video("propagate")
         return self._clip.propagate(
             image, frame, mask=mask, warp=warp, shading=shading, objects=objects, mask_method=mask_method
         )
 
-    def dense(self, frame: int, *, cell: int = 1) -> Dense:
+    def dense(self, frame: int, *, cell: int = 1, mask: str | os.PathLike[str] | ArrayLike | None = None) -> Dense:
         """The position, visibility and depth of every pixel of a frame in all frames, as ``track(refine=False)`` gives.
 
         With ``cell=8``, only the centre of each 8 x 8 pixels of the original frame is tracked, which is 64 times less
-        work. Raises :class:`everypoint.errors.ResourceError` at once if the result does not fit into memory.
+        work. A ``mask`` saves the work for the pixels outside it, which are then never visible.
+        Raises :class:`everypoint.errors.ResourceError` at once if the result does not fit into memory.
         """
-        return self._clip.dense(frame, cell=cell)
+        return self._clip.dense(frame, cell=cell, mask=mask)
 
     @default_modes()
     def depth(self, frame: int, *, cell: int = 1) -> np.ndarray:
         """The pseudo-depth float32 [H, W] of every pixel of an original frame. A larger ``cell`` interpolates it."""
         return dense_depth(self.network, self.meta, frame, cell)
 
-    def save(self, path: str | os.PathLike[str], *, overwrite: bool = False) -> None:
+    @default_modes()
+    def render(self, frame: int, *, cell: int = 1) -> np.ndarray:
+        """A frame uint8 [H, W, 3] as OmniMotion's canonical field renders it. ``cell`` is as in :meth:`depth`.
+
+        A model has its colours after :func:`fit`, and in its file only on request; see :meth:`save`.
+        """
+        return rendered(self.network, self.meta, frame, cell)
+
+    @default_modes()
+    def export_volume(
+        self, path: str | os.PathLike[str], *, cell: int = 4, window: int | None = None, overwrite: bool = False
+    ) -> None:
+        """Write the surfaces of OmniMotion's canonical volume as a coloured point cloud, in a ``.ply`` file.
+
+        It has one point per ``cell`` x ``cell`` pixels of up to 16 frames. A long video needs ``window``.
+        """
+        if Path(path).suffix.lower() != ".ply":
+            raise InputError(f"{path} cannot be written", "a point cloud is a PLY file", "end the name with .ply")
+        self._map.require_window(window)
+        with writing(path, overwrite=overwrite):
+            atomic.write_text(path, ply_text(*canonical_cloud(self._window(window or 0), self.meta, cell)))
+
+    def save(self, path: str | os.PathLike[str], *, colours: bool = False, overwrite: bool = False) -> None:
         """Write the model, for :func:`load_model` or for ``everypoint.track(video, checkpoint=path)``.
 
+        With ``colours``, or the option ``model.field.keep_colours``, the file can :meth:`render` the video.
         ``overwrite`` is as in :meth:`Tracks.export`.
         """
         with writing(path, overwrite=overwrite):
-            files.save_model(path, self.network)
+            files.save_model(path, self.network, colours=colours)
 
 
 def fit(
@@ -229,6 +267,7 @@ def load_model(
 
     A checkpoint is a model too, and the folder ``in-progress`` of an unfinished fit stands for its last one.
     The file is all that the model needs. With its ``video``, tracks are also refined if they were before it was saved.
+    Pass the whole video, in any format: the model knows its range.
     An encoding or a network that was passed to :func:`fit` must be in ``plugins`` again.
     Raises :class:`everypoint.errors.EverypointError` for another file, or for another video than the model's.
     """

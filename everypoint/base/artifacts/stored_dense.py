@@ -13,11 +13,13 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Self
 
 import numpy as np
+from numpy.typing import ArrayLike
 
 from everypoint import geometry
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.stored_tracks import source_frames
 from everypoint.base.numerics import bilinear
+from everypoint.base.numerics.bounds import VideoBounds
 from everypoint.base.track_arrays import in_shots_of
 from everypoint.errors import ArtifactError
 
@@ -65,6 +67,12 @@ class Dense:
         """The same tracks with a confidence [T, h, w] from 0 to 1, rounded as in their file."""
         return replace(self, confidence=_of_levels(_levels(confidence)))
 
+    def within(self, cells: np.ndarray) -> Self:
+        """The same tracks for some cells, bool [h, w]. The others are never visible, and have no depth."""
+        confidence = None if self.confidence is None else self.confidence * cells
+        depth = None if self.depth is None else np.where(cells, self.depth, np.float32(np.nan))
+        return replace(self, visible=self.visible & cells, confidence=confidence, depth=depth)
+
     def __len__(self) -> int:
         """The number of frames."""
         return len(self.steps)
@@ -76,18 +84,25 @@ class Dense:
 
     def at(self, t: int) -> tuple[np.ndarray, np.ndarray]:
         """Where every pixel is in frame t: raster positions float32 [H, W, 2], and visible bool [H, W]."""
-        height, width = self.size
+        t, (height, width) = self._bounds.frame(t), self.size
         centres = geometry.index_to_raster(np.stack(np.meshgrid(np.arange(width), np.arange(height)), -1))
         xy, visible = self._read(slice(t, t + 1), centres.reshape(-1, 2).astype(np.float32))
         return xy.reshape(height, width, 2), visible.reshape(height, width)
 
-    def track(self, points: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-        """The tracks of raster points [N, 2] of the tracked frame: xy float32 [T, N, 2], and visible bool [T, N]."""
-        return self._read(slice(None), np.asarray(points, np.float32).reshape(-1, 2))
+    def track(self, points: ArrayLike) -> tuple[np.ndarray, np.ndarray]:
+        """The tracks of raster points [N, 2] of the tracked frame: xy float32 [T, N, 2], and visible bool [T, N].
+
+        Rows (t, x, y) of that frame work too. Raises :class:`InputError` for points outside it.
+        """
+        return self._read(slice(None), self._bounds.positions_in(self.frame, points))
 
     def save(self, path: str | os.PathLike[str]) -> None:
         """Write one compact file, which :func:`load_dense` reads."""
         save_dense(path, self)
+
+    @property
+    def _bounds(self) -> VideoBounds:
+        return VideoBounds.of_result(self.meta, len(self), self.size)
 
     def _read(self, frames: slice, points: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
         """Where points [N, 2] are in some frames: the mean of the cells around them, or the nearest one at an edge."""

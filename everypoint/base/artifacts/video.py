@@ -17,6 +17,7 @@ import numpy as np
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import sha256_of
 from everypoint.base.artifacts.read_errors import is_transient
+from everypoint.base.numerics.bounds import VideoBounds
 from everypoint.errors import ArtifactError, some
 
 SAME_TIME = 0.002  # s; some containers count in milliseconds
@@ -31,6 +32,7 @@ _OPTIONAL = {
     "title": "",
     "interruptions": [],
     "crop": [],
+    "signature": [],
 }
 _SELECTION = {"channel": None, "plane": None}
 _OF_CAPTURE = {"slowdown": 1.0, "repeats": [], "converted_rate": False, "time_conflict": ""}  # see .times
@@ -81,6 +83,7 @@ class VideoMeta:
     crop: list[int] = field(default_factory=list)  # pixels that the container removes: top, bottom, left and right
     channel: int | None = None  # the option frames.channel
     plane: int | None = None  # the option frames.plane
+    signature: list[str] = field(default_factory=list, repr=False, compare=False)  # see data.video.signature
 
     def as_json(self) -> dict[str, Any]:
         """Its fields, without the optional ones that are unset, so that the keys of stored results stay the same."""
@@ -90,7 +93,13 @@ class VideoMeta:
     @property
     def as_key(self) -> dict[str, Any]:
         """The fields that a result may depend on."""
-        return {name: value for name, value in self.as_json().items() if name not in ("title", *_OF_CAPTURE)}
+        ignored = "title", "signature", *_OF_CAPTURE
+        return {name: value for name, value in self.as_json().items() if name not in ignored}
+
+    @property
+    def for_models(self) -> dict[str, Any]:
+        """What a model's file records of its video."""
+        return self.as_key | {"source": "", "warnings": []} | ({"signature": self.signature} if self.signature else {})
 
     @property
     def readable_name(self) -> str:
@@ -107,6 +116,11 @@ class VideoMeta:
     def original_size(self) -> tuple[int, int]:
         """Size (H, W) of the source."""
         return self.original_height, self.original_width
+
+    @property
+    def bounds(self) -> VideoBounds:
+        """Validates frame numbers and points of this video."""
+        return VideoBounds(self.name, self.frames, self.original_size)
 
     @property
     def used_range(self) -> range:

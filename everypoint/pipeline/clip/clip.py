@@ -17,7 +17,7 @@ from everypoint.base.artifacts import stored_tracks
 from everypoint.base.artifacts.flows import FlowStore
 from everypoint.base.artifacts.memory import free_memory
 from everypoint.base.artifacts.points import Corrections
-from everypoint.base.artifacts.video import VideoMeta, hashes_conflict
+from everypoint.base.artifacts.video import VideoMeta
 from everypoint.base.numerics.modes import default_modes
 from everypoint.base.track_arrays import TracksWithError
 from everypoint.config.applications.measure import Lens
@@ -37,6 +37,7 @@ from everypoint.pipeline.clip.arguments import Marks, Points, asked_objects, ask
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.geometry import geometry_for, reconstructed, settled
 from everypoint.pipeline.clip.horizons import track_ahead
+from everypoint.pipeline.clip.mask_arguments import asked_masks, cells_in_mask
 from everypoint.pipeline.clip.objects import checked_objects, segmented, segmented_masks
 from everypoint.pipeline.clip.parts import WholeAnswer
 from everypoint.pipeline.clip.queries import QuerySet
@@ -195,16 +196,12 @@ class Clip:
 
         ``blank``: the frames are placeholders, for a model without its video.
         """
-        from everypoint.pipeline.clip.models import check_frames, check_motion
+        from everypoint.pipeline.clip.models import check_video
 
-        check_frames(saved, footage.meta)
+        check_video(saved, footage)
         if not blank:
             saved.model.restore_luma(footage.frames)
-        clip = cls.of(footage, saved.name, saved.preset, model=saved.model, reuse=reuse)
-        if hashes_conflict(saved.meta.source_hash, footage.meta.source_hash):  # it may be a copy in another format
-            middle = footage.meta.frames // 2
-            check_motion(saved, footage, clip.unrefined.track(grid=16, query_frame=middle, geometry=False))
-        return clip
+        return cls.of(footage, saved.name, saved.preset, model=saved.model, reuse=reuse)
 
     @functools.cached_property
     def unrefined(self) -> Clip:
@@ -392,7 +389,8 @@ class Clip:
         else:
             if frame is None and isinstance(image, (str, os.PathLike)):
                 image = in_use(by_name([Path(image)], self.meta, self.entry), self.meta)
-            given = read_annotations(image if isinstance(image, Mapping) else {frame or 0: image}, self.meta, mask=mask)
+            frame = 0 if frame is None else self.meta.bounds.frame(frame)
+            given = read_annotations(image if isinstance(image, Mapping) else {frame: image}, self.meta, mask=mask)
         passed = {"warp": warp, "shading": shading, "mask_method": mask_method}
         changes = {key: value for key, value in passed.items() if value is not None}
         options = checked(PaintOptions, self.footage.config.paint.model_dump() | changes, "propagate")
@@ -464,10 +462,11 @@ class Clip:
             yield replace(draft, **fields_of(live.rows), meta=self.tracker.made), live.final
 
     @default_modes()
-    def dense(self, frame: int, *, cell: int = 1) -> Dense:
+    def dense(self, frame: int, *, cell: int = 1, mask: str | os.PathLike[str] | ArrayLike | None = None) -> Dense:
         """Track every pixel of a frame through the clip. Models do so as in :meth:`Model.dense`, also imported ones.
 
         Only they take ``cell``. Other presets always work in cells of 2 px, and interpolate between them.
+        Pixels outside a ``mask``, which is given as to :meth:`track`, are never visible.
 
         Raises :class:`InputError` for a frame that does not exist, for presets that have neither a model nor cheap
         flows, and with flows for more than 256 frames.
@@ -476,14 +475,20 @@ class Clip:
         >>> xy.shape, visible.shape
         ((48, 64, 2), (48, 64))
         """
-        if not self.preset.fits_model and not self.preset.reads_checkpoint:
-            if cell != 1:
-                raise InputError(f"the preset {self.name} has cells of its own", cure="pass cell only to a model")
-            return Dense(**vars(self.tracker.dense(frame)))
-        from everypoint.pipeline.clip.dense import dense_tracks
+        frame = self.meta.bounds.frame(frame)
+        inside = asked_masks(self.footage, mask)(frame)
+        if inside is not None and not inside.any():
+            raise InputError(f"the mask marks nothing in frame {frame}", cure="choose another frame or mask")
+        if self.preset.fits_model or self.preset.reads_checkpoint:
+            from everypoint.pipeline.clip.dense import dense_tracks
 
-        tracker = self.unrefined.tracker if self.preset.fits_model else self.tracker
-        return Dense(**vars(dense_tracks(tracker, self.model, frame, cell)))
+            tracker = self.unrefined.tracker if self.preset.fits_model else self.tracker
+            found = dense_tracks(tracker, self.model, frame, cell, inside)
+        elif cell == 1:
+            found = self.tracker.dense(frame)
+        else:
+            raise InputError(f"the preset {self.name} has cells of its own", cure="pass cell only to a model")
+        return Dense(**vars(found if inside is None else found.within(cells_in_mask(inside, found.visible.shape[1:]))))
 
 
 def _steps_to_cache(frames: np.ndarray, preset: Preset) -> int:

@@ -5,25 +5,27 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
+import cv2
 import numpy as np
 
 from everypoint.base.numerics.conversion import to_numpy
 from everypoint.data.video.masks import MAX_CHANNELS, foreground
+from everypoint.data.video.paths import is_image_name
 from everypoint.errors import InputError
+from everypoint.geometry import resize_nearest
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.queries import Masks, masks_of
 
 
 def asked_masks(footage: Footage, mask: Any) -> Masks:
-    """The masks of a folder, a sequence or a dictionary by frame, or the same image for every frame."""
+    """The masks of a folder, a video, a sequence or a dictionary by frame, or the same image for every frame."""
     frames = range(footage.meta.frames)
     if mask is None:
         return lambda _: None
-    if isinstance(mask, (str, os.PathLike)) and os.path.isdir(mask):
+    if isinstance(mask, (str, os.PathLike)) and (os.path.isdir(mask) or not is_image_name(os.path.basename(mask))):
         return masks_of(Path(mask), footage.entry, footage.meta)
     if isinstance(mask, Mapping):
-        if wrong := [t for t in mask if t not in frames]:
-            raise InputError(f"there is a mask for frame {wrong[0]!r}", f"the {len(frames)} in use are counted from 0")
+        mask = footage.meta.bounds.by_frame(mask)
         return lambda t: foreground(mask[t]) if t in mask else np.zeros((1, 1), bool)
     images = _images_in(mask)
     if len(images) == 1:
@@ -49,3 +51,10 @@ def _images_in(mask: Any) -> Any:
         return mask if is_sequence else [to_numpy(mask)]
     except ValueError as error:
         raise InputError("the mask is neither an image nor a sequence of images") from error
+
+
+def cells_in_mask(mask: np.ndarray, cells: tuple[int, ...]) -> np.ndarray:
+    """Which of the cells [h, w] that tile a frame have any pixel of its mask."""
+    rows, columns = cells
+    mask = resize_nearest(mask, (max(rows, mask.shape[0]), max(columns, mask.shape[1])))
+    return np.asarray(cv2.resize(mask.astype(np.float32), (columns, rows), interpolation=cv2.INTER_AREA) > 0)

@@ -1,18 +1,18 @@
 """Masks and paint as people save them. A grid reads the same objects as ``propagate``."""
 
-from types import SimpleNamespace
-
 import cv2
 import numpy as np
 import pytest
 from PIL import Image
 
 from everypoint.applications.propagate.annotations import PALETTE, read_annotations
+from everypoint.base.artifacts.video import VideoMeta
 from everypoint.data.video.sidecars import read_mask
+from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import InputError
 from tests.unit.supervision.long_tracks import made
 
-META = SimpleNamespace(name="clip", frames=10, start=4, stride=2, original_size=made.SIZE, pixel_aspect=1.0)
+META = VideoMeta("clip", "clip", "", 25.0, 10, *made.SIZE, *made.SIZE, start=4, stride=2)
 TWO = np.zeros(made.SIZE, np.uint8)
 TWO[7:33, 9:41], TWO[41:57, 47:81] = 1, 2
 ONE = np.uint8(TWO > 0)
@@ -103,7 +103,9 @@ def test_every_way_to_save_a_mask_gives_its_objects(name, tmp_path):
     found = read_annotations({3: path}, META, mask=True).images[3]
     assert np.array_equal(np.unique(found), np.unique(expected))
     assert (found != expected).sum() <= (40 if name in BLURRED else 0)  # of 216 along the edges
-    assert np.array_equal(read_mask(SimpleNamespace(mask=path), 0, made.SIZE), found > 0)
+    assert np.array_equal(
+        read_mask(Entry("clip", "video", path.with_name("clip.mp4"), mask=path), 0, made.SIZE), found > 0
+    )
 
 
 def test_transparency_means_paint():
