@@ -163,9 +163,8 @@ def _check_range(saved: Saved, meta: VideoMeta) -> None:
     """Raise :class:`InputError` unless the frames have a model's count and size, and its place in their source."""
     own = saved.meta
     has_same_packets = RangeHash.parse(own.source_hash) and digest_of(own.source_hash) == digest_of(meta.source_hash)
-    has_moved = (
-        has_same_packets and own.stride == meta.stride
-    )  # a listed range, after the start of its file was cut off
+    # A listed range moves when the start of its file is cut off.
+    has_moved = has_same_packets and own.stride == meta.stride
     if (meta.frames, meta.size) != (own.frames, own.size):
         why = f"it has {own.frames} frames of {own.width}x{own.height}, not {meta.frames} of {meta.width}x{meta.height}"
         raise _other_video(saved, meta, why)
