@@ -1,6 +1,9 @@
 # The comparisons of `accuracy/fits.py`. All fit whole clips of TAP-Vid-DAVIS at 256x256.
 
 comparisons:
+  taught:
+    clips: [india, judo, camel, bmx-trees]
+    methods: [quick, untaught, taught, taught-refined]
   papers:
     clips: [india, judo, camel, bmx-trees]
     methods: [chained-raft, quick, checkpoints, cadex]
@@ -22,6 +25,11 @@ overrides:
   cadex: {depth: {weights: zoedepth-nyu-kitti}}
 
 variants:
+  # Without `refine`, the tracks are the model's own positions.
+  untaught: {preset: motion-model, refine: false, optimize: {steps: 1200}, long_tracks: {losses: {occlusion: 1}}}
+  taught: {preset: untaught, source: quick}
+  taught-refined: {preset: motion-model, source: quick}
+
   chained-raft: {preset: chain, flow: {kind: raft, iterations: 20, warm_start: true, gaps: all}}
 
   # The options of the authors' released checkpoints for DAVIS, with a tenth of their steps.
