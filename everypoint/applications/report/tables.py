@@ -114,7 +114,9 @@ def video_facts(video: VideoReport) -> list[tuple[str, str]]:
     meta = video.meta
     if not meta:
         return []
-    rows = [("Source", shown(some(meta.files, 5)) if meta.files else PurePath(meta.source).name)]
+    source = PurePath(meta.source)
+    name = f"{source.parent.name}/color" if source.name == "color" else source.name  # OmniMotion's layout
+    rows = [("Source", shown(some(meta.files, 5)) if meta.files else name)]
     if meta.original_size != meta.size:
         rows.append(("Original size", f"{meta.original_width}×{meta.original_height}"))  # noqa: RUF001
     last = meta.start + (meta.frames - 1) * meta.stride

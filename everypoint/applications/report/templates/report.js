@@ -230,7 +230,11 @@ const withdrawMissing = async (section) => {
   const missing = [];
   for (const address of new Set(elements.map(addressOf))) if (await isMissing(address)) missing.push(address);
   if (!missing.length) return;
-  for (const element of elements.filter((one) => missing.includes(addressOf(one)))) element.replaceWith(element.textContent && `${element.textContent} (missing)`);
+  for (const element of elements.filter((one) => missing.includes(addressOf(one)))) {
+    if (element.matches("video")) element.closest(".player").remove(); // with its heading
+    else element.replaceWith(`${element.textContent} (missing)`);
+  }
+  all("details.layers:not(:has(video))", section).forEach((empty) => empty.remove());
   const textContent = `These files are missing beside this page, or damaged: ${missing.map((address) => decodeURIComponent(address.slice(2))).join(", ")}.`;
   section.firstElementChild.after(Object.assign(document.createElement("div"), { className: "alert warn", role: "note", textContent }));
 };

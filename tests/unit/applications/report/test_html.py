@@ -256,6 +256,12 @@ def test_missing_and_nan_values_are_dashes_and_said(tmp_path: Path) -> None:
     assert "nan" not in re.sub(r"<script.*?</script>", "", text, flags=re.DOTALL).lower()
     assert "Of the 3 videos, AJ covers 2, TC covers 2" in page.text
     assert "1 of 3 videos have no value" in text
+    assert "3 of 3 videos have no value" not in text, "the dash of AJ_RD says that already"
+
+
+def test_the_source_of_a_clip_in_omnimotions_layout_has_its_name(tmp_path: Path) -> None:
+    page, _ = _write(tmp_path, [video("judo", meta=meta("judo", source="videos/judo/color"))])
+    assert "judo/color" in page.text
 
 
 @pytest.mark.slow

@@ -211,4 +211,6 @@ def test_the_files_of_objects_are_linked_and_those_that_a_copy_lacks_are_named(c
     for name in ("objects/objects.csv", "objects/masks,", "tracks.npz", "trails.mp4"):
         expect(page.locator(".alert")).to_contain_text(name)
     expect(page.locator(".numbers a, video")).to_have_count(0)
+    assert "Objects" not in page.locator("h4").all_text_contents()
+    expect(page.get_by_text("Videos of masks and paint")).to_have_count(0)
     expect(page.locator(".player canvas")).to_be_visible()
