@@ -94,6 +94,8 @@ scripts:
   gpu: {command: speed/gpu.py, timing: true, by_name: true}
   gpu-chain: {command: speed/gpu.py --parts whole-chain --minutes 600, timing: true, by_name: true}
   gpu-cadex: {command: speed/gpu.py --parts whole-cadex --minutes 600, timing: true, by_name: true}
+  fits-taught: {command: accuracy/fits.py taught, trackers: [quick, motion-model], by_name: true}
+  fits-subject: {command: accuracy/fits.py subject, by_name: true}
   cores: {command: speed/cores.py, trackers: [quick], timing: true, by_name: true}
   first-run: {command: speed/first_run.py demo, timing: true, trackers: [quick, cadex-fast, omnimotion-fast]}
   noise: {command: accuracy/gate.py --noise, by_name: true}

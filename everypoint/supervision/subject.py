@@ -84,7 +84,8 @@ def _mark_motion(mask: np.ndarray, session: DisSession, t: int, shot: np.ndarray
 
 def _moves_against_camera(flow: np.ndarray) -> np.ndarray:
     """Where [h, w] a flow [h, w, 2] differs from the homography that most of it follows."""
-    points = np.dstack(np.indices(flow.shape[:2], np.float32)[::-1])
+    rows, columns = np.indices(flow.shape[:2], np.float32)
+    points = np.dstack([columns, rows])
     sample = np.s_[::CAMERA_STRIDE_PX, ::CAMERA_STRIDE_PX]
     here, there = (of[sample].reshape(-1, 2) for of in (points, points + flow))
     camera = cv2.findHomography(here, there, cv2.LMEDS)[0] if len(here) >= 4 else None

@@ -41,7 +41,8 @@ class Coverage:
 
     def __init__(self, subject: np.ndarray, size: tuple[int, int]) -> None:
         cells = small_size(subject.shape[1:], CELLS)[::-1]
-        covered = np.stack([cv2.resize(np.float32(mask), cells, interpolation=cv2.INTER_AREA) for mask in subject])
+        masks = (mask.astype(np.float32) for mask in subject)
+        covered = np.stack([cv2.resize(mask, cells, interpolation=cv2.INTER_AREA) for mask in masks])
         density = np.clip((1 - covered.mean()) / max(covered.mean(), 1e-6), 1, MAX_SUBJECT_DENSITY)
         self._wanted = 1 + (density - 1) * covered.astype(np.float64)  # [T, rows, columns]
         self._counts = np.zeros_like(self._wanted)
