@@ -20,7 +20,7 @@ def keeps_colours(model: VideoModel) -> bool:
     return isinstance(model.options, RayField) and model.options.field.keep_colours
 
 
-def omitted_weights(model: VideoModel) -> dict[str, Tensor]:
+def colour_weights(model: VideoModel) -> dict[str, Tensor]:
     """The weights that differ in a file without colours; empty if the model has lost them, or never had any."""
     grey = model.state_without_pictures()
     return {name: of.cpu() for name, of in model.state_dict().items() if not torch.equal(of.cpu(), grey[name].cpu())}
@@ -36,7 +36,7 @@ def recording_colours() -> Iterator[Colours]:
 def record_colours(model: VideoModel) -> None:
     """Note the colours of a model that is being saved, if they are being recorded."""
     if (colours := _recorded.get()) is not None and model.video and model.colour is not None:
-        colours[model.video.start] = omitted_weights(model)
+        colours[model.video.start] = colour_weights(model)
 
 
 def restore_colours(colours: Colours, model: VideoModel) -> VideoModel:

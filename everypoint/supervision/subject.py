@@ -29,17 +29,18 @@ class Subject(NamedTuple):
     is_marked: bool = False  # whether the user's masks show it in some frames
 
     def contains(self, frame: np.ndarray | int, xy: np.ndarray, size: tuple[int, int]) -> np.ndarray:
-        """Whether [...] index points [..., 2] of frames of ``size`` (H, W) lie on it. ``frame`` broadcasts."""
-        cells = np.array(self.masks.shape[:0:-1])
+        """Whether points [..., 2] lie on it, as bool [...]. They are index coordinates in frames of ``size`` (H, W)."""
+        _, rows, columns = self.masks.shape
+        cells = np.array([columns, rows])
         cell = ((xy + 0.5) * (cells / size[::-1])).astype(np.intp).clip(0, cells - 1)
         return self.masks[frame, cell[..., 1], cell[..., 0]]
 
     def of_matches(self, matches: Matches, stride: int = 1) -> np.ndarray:
-        """Whether the matches start on it, bool [M]. With a ``stride``, only a sample of each pair is tested."""
-        steps = np.float32(coordinate_scale(matches.size))
+        """Whether the matches start on it: one bool for every ``stride``-th match of each pair."""
+        units_per_px = np.float32(coordinate_scale(matches.size))
         starts = np.split(matches.fixed_i, matches.offsets[1:-1])
         by_pair = zip(matches.pairs[:, 0], starts, strict=True)
-        return np.concatenate([self.contains(i, fixed[::stride] / steps, matches.size) for i, fixed in by_pair])
+        return np.concatenate([self.contains(i, xy[::stride] / units_per_px, matches.size) for i, xy in by_pair])
 
     def of_tracks(self, tracks: LongTracks) -> np.ndarray:
         """Whether the points of long tracks lie on it, bool [N, L]."""
@@ -72,8 +73,8 @@ def _resized(image: np.ndarray, size: tuple[int, int]) -> np.ndarray:
 def _mark_motion(mask: np.ndarray, session: DisSession, t: int, shot: np.ndarray) -> None:
     """Set the ``mask`` of frame t where it moves against the camera, towards other frames of its ``shot``.
 
-    The flows both to an earlier and to a later frame must show that. One alone would include the background that the
-    subject covers in that frame.
+    The flows both to an earlier and to a later frame must show that, because one alone includes the background that
+    the subject covers in that frame. Near the ends of a shot, one flow decides.
     """
     for gap in GAPS_FRAMES:
         others = [other for other in (t - gap, t + gap) if other in shot]

@@ -76,12 +76,12 @@ class VideoBounds(NamedTuple):
         if (others := queries[queries[:, 0] != frame]).size:
             what = f"a point lies in frame {others[0, 0]:g}, but only frame {frame} is tracked"
             raise InputError(what, cure="pass positions [N, 2] of that frame")
-        self.check_unit("these points", queries[:, 1:])
+        self.check_scale_leniently("these points", queries[:, 1:])
         return queries[:, 1:]
 
-    def check_unit(self, name: str, xy: np.ndarray) -> None:
+    def check_scale_leniently(self, name: str, xy: np.ndarray) -> None:
         """As :meth:`check_scale`, but a single position only gets a warning, since it may mean the first pixel."""
-        if len(xy) and (xy == xy[0]).all() and xy.max() < 1 and xy.min() > 0:
+        if len(xy) and (xy == xy[0]).all() and _is_in_first_pixel(xy):
             logger.warning("(%g, %g) lies in the first pixel; x and y are pixels, and do not go from 0 to 1", *xy[0])
         else:
             self.check_scale(name, xy)
@@ -89,7 +89,7 @@ class VideoBounds(NamedTuple):
     def check_scale(self, name: str, xy: np.ndarray) -> None:
         """Refuse positions [N, 2] that all lie in the first pixel, and warn of those that all lie near it."""
         height, width = self.size
-        if (xy % 1).any() and xy.max() <= 1:
+        if _is_in_first_pixel(xy):
             why = "all points lie in the first pixel, so x and y seem to go from 0 to 1"
             cure = f"multiply x by {width} and y by {height}, or convert their unit"
             raise InputError(f"{name} cannot be used", why, cure)
@@ -132,6 +132,11 @@ def check_finite_points(points: Any, coordinates: Sequence[str]) -> None:
         raise _wrong_shape(points.shape, coordinates)
     if not (abs(points) < math.inf).all():
         raise InputError("some points are NaN or infinite")
+
+
+def _is_in_first_pixel(xy: np.ndarray) -> bool:
+    """Whether positions look as if they went from 0 to 1."""
+    return bool((xy % 1).any() and xy.max() <= 1)
 
 
 def _wrong_shape(shape: Sequence[int], coordinates: Sequence[str]) -> InputError:

@@ -10,7 +10,10 @@ Edit = tuple[int, int, str]  # the characters from the first index to the second
 
 
 def edited_yaml(text: str, old: dict[str, Any], new: dict[str, Any]) -> str:
-    """A text that has the options ``old``, changed to have ``new``. Read it back, since aliases can spoil that."""
+    """A text that has the options ``old``, changed to have ``new``.
+
+    YAML's aliases can make the result wrong, so the caller must parse it and compare it with ``new``.
+    """
     root = yaml.compose(text, yaml.SafeLoader)
     entries = root.value if isinstance(root, yaml.MappingNode) else []
     edits: list[Edit] = []

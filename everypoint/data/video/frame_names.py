@@ -46,13 +46,15 @@ class FrameNames:
         """The name of a frame, without a suffix."""
         return self._stems[frame] if self._stems else f"{frame:05d}"
 
-    def of_files(self, files: Sequence[Path]) -> tuple[dict[int, Path], list[Path]]:
+    def of_files(
+        self, files: Sequence[Path], ignored: re.Pattern[str] | None = None
+    ) -> tuple[dict[int, Path], list[Path]]:
         """Files by the frame that each names, and those that name none. Raises :class:`InputError` for two of a frame.
 
         Files with other names than the frames' count in order if there is exactly one per frame, and their numbers have
-        no gap.
+        no gap. What ``ignored`` matches in a name, such as the number of an object, names no frame.
         """
-        stems = [file.stem for file in files]
+        stems = [ignored.sub("", file.stem) if ignored else file.stem for file in files]
         frames = [self._frame(stem, number) for stem, number in zip(stems, counters(stems), strict=True)]
         steady = frames[1:] and all(frame is not None and frame - t == frames[0] for t, frame in enumerate(frames))
         other = None in frames or len(set(frames)) < len(frames) or (steady and frames[0])

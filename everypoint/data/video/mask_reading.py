@@ -11,7 +11,7 @@ from everypoint.data.video.frame_names import FrameNames
 from everypoint.data.video.masks import MAX_CHANNELS, Stored, foreground, load_array
 from everypoint.data.video.paths import ARRAY_SUFFIXES, VIDEO_SUFFIXES, shown
 from everypoint.data.video.sources.discover import Entry
-from everypoint.data.video.sources.mask_files import mask_sets
+from everypoint.data.video.sources.mask_files import mask_sets, object_pattern
 from everypoint.errors import InputError, some
 
 MaskReader = Callable[[int], np.ndarray | None]  # from a frame of the source to its mask; None if it has none
@@ -40,7 +40,9 @@ def open_masks(path: Path, names: FrameNames, size: tuple[int, int]) -> MaskRead
 def _of_folder(folder: Path, names: FrameNames, size: tuple[int, int]) -> MaskReader:
     if not (sets := mask_sets(folder)):
         raise InputError(f"the folder {shown(folder.name)} has no masks", cure="save one image or .npy file per frame")
-    by_frame, strays = zip(*map(names.of_files, sets), strict=True)
+    has_own_folders = sets[0][0].parent != folder
+    object_number = None if has_own_folders else object_pattern([file for files in sets for file in files])
+    by_frame, strays = zip(*(names.of_files(files, object_number) for files in sets), strict=True)
     if others := [file.name for files in strays for file in files]:
         logger.warning("skipped masks that name no frame: %s", shown(some(others, 3)))
 

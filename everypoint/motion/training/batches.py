@@ -109,7 +109,8 @@ class RowDraws:
     """Draws rows of a table in proportion to integer weights, within groups such as the pairs of frames.
 
     Where the subject has less than ``share`` of a group's weight, the weights of its rows are raised by a common
-    factor. So the subject and the rest each keep their proportions, such as those of hard mining.
+    factor, up to ``MAX_SUBJECT_FACTOR``. So the subject and the rest each keep their proportions, such as those of
+    hard mining. Call :meth:`weighted` before drawing.
 
     Args:
         offsets: int64 [G + 1]; the rows offsets[g]:offsets[g + 1] form group g.

@@ -79,7 +79,7 @@ def _request_of_rows(points: Any, ids: Sequence[str] | None, meta: VideoMeta) ->
     if isinstance(points, Mapping):
         points, ids = list(points.values()), list(points) if ids is None else ids
     queries = meta.bounds.queries(list(map(in_order, points)) if isinstance(points, list) else points)
-    meta.bounds.check_unit("these points", queries[:, 1:])
+    meta.bounds.check_scale_leniently("these points", queries[:, 1:])
     return QuerySet(queries, _checked_ids(ids, len(queries)))
 
 
@@ -111,7 +111,7 @@ def asked_objects(meta: VideoMeta, entry: Entry | None, marks: Marks, masks: Any
             positions += [[x, y], rest] if len(rest) == 2 else [[x, y]]
             more: list[Any] = [True, *rest] if len(rest) == 2 else list(map(bool, rest))
             rows.append(Mark(str(name), meta.start + meta.stride * int(t), x, y, *more))
-    meta.bounds.check_unit("these marks", np.array(positions))
+    meta.bounds.check_scale_leniently("these marks", np.array(positions))
     return marked_objects(rows, masks, meta, entry)
 
 

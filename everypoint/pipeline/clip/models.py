@@ -109,7 +109,7 @@ def stored_options(preset: ModelPreset, footage: Footage) -> dict[str, Any]:
 
 def footage_for(saved: Saved, video: Video, fps: float, frames: Mapping[str, Any]) -> Footage:
     """The frames of a video that a model was fitted to, unless ``frames`` has other options."""
-    footage = open_footage(video, fps, _options_of_fit(saved, video) | changed(frames), "open_clip", saved.preset)
+    footage = open_footage(video, fps, _frame_selection(saved, video) | changed(frames), "open_clip", saved.preset)
     _check_range(saved, footage.meta)
     is_same = not hashes_conflict(saved.meta.source_hash, footage.meta.source_hash)
     if is_same and saved.model.inference and not changed(frames):  # the fit may have had another threshold for cuts
@@ -117,12 +117,12 @@ def footage_for(saved: Saved, video: Video, fps: float, frames: Mapping[str, Any
     return footage
 
 
-def _options_of_fit(saved: Saved, video: Video) -> dict[str, Any]:
+def _frame_selection(saved: Saved, video: Video) -> dict[str, Any]:
     """The options that select a model's frames in its whole video; raises :class:`InputError` for an excerpt."""
     if is_results(video):
         return {}
     meta = saved.meta
-    if isinstance(video, ListedClip):
+    if isinstance(video, ListedClip):  # the model counts from the start of the file, and the option from the episode's
         meta = replace(meta, start=max(0, meta.start - (video.entry.listing.episode_start or 0)))
     elif meta.used_range != range(meta.frames) and _count_frames(video) == meta.frames:
         why = f"it was fitted to {_frames_text(meta)}, and this one has only {meta.frames} frames"
@@ -164,11 +164,11 @@ def _check_range(saved: Saved, meta: VideoMeta) -> None:
     own = saved.meta
     has_same_packets = RangeHash.parse(own.source_hash) and digest_of(own.source_hash) == digest_of(meta.source_hash)
     # A listed range moves when the start of its file is cut off.
-    has_moved = has_same_packets and own.stride == meta.stride
+    may_have_shifted = has_same_packets and own.stride == meta.stride
     if (meta.frames, meta.size) != (own.frames, own.size):
         why = f"it has {own.frames} frames of {own.width}x{own.height}, not {meta.frames} of {meta.width}x{meta.height}"
         raise _other_video(saved, meta, why)
-    if own.source_hash and own.used_range != meta.used_range and not has_moved:
+    if own.source_hash and own.used_range != meta.used_range and not may_have_shifted:
         raise _other_video(saved, meta, f"it was fitted to {_frames_text(own)}, not to {_frames_text(meta)}")
 
 

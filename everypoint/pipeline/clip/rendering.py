@@ -9,7 +9,7 @@ import torch
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.errors import InputError
 from everypoint.geometry import cell_centres
-from everypoint.motion.colours import omitted_weights
+from everypoint.motion.colours import colour_weights
 from everypoint.motion.inference.readout import depth_map, points_at_once, query
 from everypoint.motion.model import VideoModel
 from everypoint.motion.omnimotion.method import OmniMotionModel
@@ -47,7 +47,7 @@ def _surface(model: VideoModel, frame: int, cells: tuple[int, int]) -> np.ndarra
 def _check_colours(model: VideoModel) -> None:
     if not isinstance(model, OmniMotionModel):
         raise InputError("this model has no canonical field", cure="fit omnimotion or omnimotion-fast")
-    if not omitted_weights(model):
+    if not colour_weights(model):
         cure = "fit it with model.field.keep_colours, or save it with colours=True"
         raise InputError("this model has no colours", "it was read from a file without them", cure)
 

@@ -21,7 +21,7 @@ MAX_APART_SHARE = 0.2  # of the frames in which both show the point
 
 
 def with_teacher(chained: LongTracks, teacher: LongTracks, threads: int = 1) -> LongTracks:
-    """The ``chained`` tracks that the ``teacher`` does not contradict, followed by the teacher's of the same span."""
+    """The ``chained`` tracks that the ``teacher`` does not contradict, then all of the teacher's. Spans must agree."""
     judge = _with_tracks(chained, teacher)
     parts = batches(len(chained.xy), VOTES_AT_ONCE)
     verdicts = in_threads(lambda rows: _is_contradicted(_some(chained, rows), judge), parts, threads)

@@ -42,9 +42,10 @@ class Coverage:
     def __init__(self, subject: np.ndarray, size: tuple[int, int]) -> None:
         cells = small_size(subject.shape[1:], CELLS)[::-1]
         masks = (mask.astype(np.float32) for mask in subject)
-        covered = np.stack([cv2.resize(mask, cells, interpolation=cv2.INTER_AREA) for mask in masks])
-        density = np.clip((1 - covered.mean()) / max(covered.mean(), 1e-6), 1, MAX_SUBJECT_DENSITY)
-        self._wanted = 1 + (density - 1) * covered.astype(np.float64)  # [T, rows, columns]
+        subject_share = np.stack([cv2.resize(mask, cells, interpolation=cv2.INTER_AREA) for mask in masks])
+        mean_share = subject_share.mean()
+        subject_weight = np.clip((1 - mean_share) / max(mean_share, 1e-6), 1, MAX_SUBJECT_DENSITY)
+        self._wanted = 1 + (subject_weight - 1) * subject_share.astype(np.float64)  # [T, rows, columns]
         self._counts = np.zeros_like(self._wanted)
         self._last_pixel = np.subtract(size[::-1], 1)
         self._cells_per_px = np.divide(cells, size[::-1])
@@ -59,7 +60,8 @@ class Coverage:
         """Queries float32 [count, 3] (t, x, y index) in some frames, drawn by how many tracks each cell lacks."""
         wanted = self._wanted[frames]
         density = self._counts[frames] / wanted
-        lacking = wanted * (np.median(density) + SURPLUS * density.mean() + 1e-3 - density).clip(0)
+        target = np.median(density) + SURPLUS * density.mean() + 1e-3  # positive even while all cells are empty
+        lacking = wanted * (target - density).clip(0)
         drawn = np.sort(random.choice(lacking.size, count, p=lacking.ravel() / lacking.sum()))
         number, row, column = np.unravel_index(drawn, lacking.shape)
         xy = raster_to_index((np.column_stack([column, row]) + random.random((count, 2))) / self._cells_per_px)
@@ -77,18 +79,19 @@ class QuickSource(TrackerSource):
     def _groups(self, video: SparseVideo, seed: int) -> Iterator[tuple[PointTracks, np.ndarray]]:
         frames, meta, random = video.frames, video.meta, np.random.default_rng(seed)
         preset = load_preset("quick").model_copy(update={"features": self._options.features, "semantic": None})
-        whole = ClipTracker(TrackInputs(frames), meta, preset, "quick", device=self._device)
+        video_tracker = ClipTracker(TrackInputs(frames), meta, preset, "quick", device=self._device)
         coverage = Coverage(find_subject(frames, meta.cuts).masks, meta.size)
         windows = sliding_windows(len(frames), SPAN_FRAMES)
         per_frame = self._options.tracks_in(meta.size) / len(windows[0])
         with Progress(len(windows) * len(ROUND_OFFSETS), "quick", unit="rounds", logger=logger) as progress:
             for number, window in enumerate(windows):
-                tracker = whole.excerpt(window, keep=len(window))
+                tracker = video_tracker.excerpt(window, keep=len(window))
                 for offset in ROUND_OFFSETS:
                     with progress.item():
-                        if not (starts := windows.own(number)[offset :: len(ROUND_OFFSETS)]):
+                        if not (query_frames := windows.own(number)[offset :: len(ROUND_OFFSETS)]):
                             continue
-                        queries = coverage.queries(starts, max(1, round(per_frame * len(starts))), random)
+                        count = max(1, round(per_frame * len(query_frames)))
+                        queries = coverage.queries(query_frames, count, random)
                         tracks = _tracked(tracker, queries, window, len(frames))
                     visible = tracks.visibility > 0
                     coverage.add(tracks.xy, visible)

@@ -11,8 +11,9 @@ from everypoint.data.video.decoding.image_header import DAMAGED
 if TYPE_CHECKING:
     import numpy as np
 
-# labels: a few plain colours or small ids. smooth: blank, blurred or compressed labels, or numbers that may be depths.
-Content = Literal["labels", "smooth", "picture", "unknown"]
+# labels: a few plain colours or small ids.
+# ambiguous: blank, blurred or compressed labels, or numbers that may be depths. Only a name can tell.
+Content = Literal["labels", "ambiguous", "picture", "unknown"]
 
 SAMPLE_PX = 256  # the longer side at which an image is examined
 MIN_FLAT_SHARE = 0.7  # of the pixels that equal their neighbours
@@ -62,21 +63,35 @@ def _content_of_pixels(image: np.ndarray) -> Content:
     """The content of colours uint8 [H, W, 3], or of numbers [H, W] with more than 8 bits."""
     import numpy as np
 
-    from everypoint.data.video.mask_colours import BLEND, NOISE, is_blended, packed
+    from everypoint.data.video.mask_colours import is_blended, packed
 
     step = -(-max(image.shape[:2]) // SAMPLE_PX)
     pixels = image[::step, ::step]
     if pixels.ndim == 2:
-        return "smooth" if _flat_share(np.nan_to_num(pixels), 0) >= MIN_FLAT_SHARE else "picture"
-    darkest, brightest, values = pixels.min(axis=2), pixels.max(axis=2), packed(pixels)
-    if _flat_share(values, 0) >= MIN_FLAT_SHARE and not is_blended(values):
-        has_shades = ((darkest == brightest) & (darkest >= BLEND) & (darkest < 255)).any()
-        return "labels" if np.ptp(values) and not has_shades else "smooth"
-    if _flat_share(brightest, SMOOTH_LEVELS) < MIN_SMOOTH_SHARE:
+        return "ambiguous" if _flat_share(np.nan_to_num(pixels), 0) >= MIN_FLAT_SHARE else "picture"
+    colours = packed(pixels)
+    if _flat_share(colours, 0) >= MIN_FLAT_SHARE and not is_blended(colours):
+        is_blank = not np.ptp(colours)
+        return "ambiguous" if is_blank or _has_shades_of_grey(pixels) else "labels"
+    if _flat_share(pixels.max(axis=2), SMOOTH_LEVELS) < MIN_SMOOTH_SHARE:
         return "picture"
-    marked = darkest[brightest > NOISE]
-    is_two_tone = 0 < len(marked) < darkest.size and np.mean(marked >= 255 - NOISE) >= MIN_WHITE_SHARE
-    return "labels" if is_two_tone else "smooth"
+    return "labels" if _is_nearly_black_and_white(pixels) else "ambiguous"
+
+
+def _has_shades_of_grey(pixels: np.ndarray) -> bool:
+    """Whether colours uint8 [H, W, 3] include a grey that is neither a small id nor white."""
+    from everypoint.data.video.mask_colours import BLEND
+
+    darkest, brightest = pixels.min(axis=2), pixels.max(axis=2)
+    return bool(((darkest == brightest) & (darkest >= BLEND) & (darkest < 255)).any())
+
+
+def _is_nearly_black_and_white(pixels: np.ndarray) -> bool:
+    """Whether colours uint8 [H, W, 3] look like a black-and-white mask after lossy compression."""
+    from everypoint.data.video.mask_colours import NOISE
+
+    is_black, is_white = pixels.max(axis=2) <= NOISE, pixels.min(axis=2) >= 255 - NOISE
+    return bool(is_black.any() and is_white.any() and is_white[~is_black].mean() >= MIN_WHITE_SHARE)
 
 
 def _flat_share(values: np.ndarray, tolerance: int) -> float:

@@ -137,7 +137,7 @@ def _masks_of(item: Source, listed: Listing, by_stem: Listing) -> list[Path]:
     candidates = dict(_candidates(item, listed, by_stem))
     for path in (item.path, *own):
         candidates.pop(_absolute(path), None)
-    return own + [path for path, name in candidates.items() if _fits(path, name, item, by_stem)]
+    return own + [path for path, name in candidates.items() if _has_masks_of(path, name, item, by_stem)]
 
 
 def _may_have_masks(folder: str, listed: Listing) -> bool:
@@ -192,8 +192,11 @@ def _candidates(item: Source, listed: Listing, by_stem: Listing) -> Iterator[tup
         yield from ((one, masks.name) for one in paths)
 
 
-def _fits(path: Path, name: str, item: Source, by_stem: Listing) -> bool:
-    """Whether a path has masks, and for a folder of frames, whether these have their names or their number."""
+def _has_masks_of(path: Path, name: str, item: Source, by_stem: Listing) -> bool:
+    """Whether ``path`` holds masks of ``item``. ``name`` is that of the folder of masks in which it was found.
+
+    For a folder of frames, the masks must be named after frames, or be as many as the frames.
+    """
     if not path.is_dir():
         is_video = path.suffix.lower() in VIDEO_SUFFIXES
         is_array = path.suffix.lower() in ARRAY_SUFFIXES and "annotation" not in name.lower()  # which has tracks

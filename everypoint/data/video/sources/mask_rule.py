@@ -26,7 +26,7 @@ def is_mask(name: str, content: Content, *, accompanies_frames: bool) -> bool:
     is_named = bool(MASK_WORD.search(name))
     if content == "labels":
         return is_named or (accompanies_frames and not DEPTH_WORD.search(name))
-    return content == "smooth" and is_named and accompanies_frames
+    return content == "ambiguous" and is_named and accompanies_frames
 
 
 def marks_the_subject(name: str) -> bool:

@@ -289,7 +289,7 @@ class Document:
 
 
 def _keys_by_name(before: Mapping[str, Item], found: Sequence[Item]) -> dict[str, str]:
-    """The keys of a file's former items by their names in it now. A renamed one still has its first label or mark."""
+    """Map the names in a file to the keys of its former items. A renamed item is recognised by its first position."""
     keys, names = {item["name"]: key for key, item in before.items()}, {item["name"] for item in found}
     gone = {_origin(item): key for key, item in before.items() if item["name"] not in names}
     for item in found:

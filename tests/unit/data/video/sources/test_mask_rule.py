@@ -64,6 +64,9 @@ def opened(entry, **options):
         ("walk/rgb/{}.png", {"walk/masks/{}.npz": np.stack([LEFT, RIGHT], 1) > 0}),
         ("walk/{}.png", {"walk.mask.npy": BOTH > 0}),
         ("walk/{}.png", {"walk_masks.npz": np.stack([LEFT, RIGHT], 1)}),
+        ("walk.mp4", {"walk.mask/mask_{:04}_obj_1.png": LEFT, "walk.mask/mask_{:04}_obj_2.png": RIGHT}),
+        ("walk.mp4", {"walk.mask/id_1_mask_{}.png": LEFT, "walk.mask/id_2_mask_{}.png": RIGHT}),
+        ("walk.mp4", {"walk.mask/cam1_mask_{}.png": BOTH}),
         ("walk.mp4", {"walk.mask.mp4": BOTH}),
         ("walk.mp4", {"walk_mask.mp4": BOTH}),
         ("videos/walk.mp4", {"masks/walk.mp4": BOTH}),
@@ -112,6 +115,15 @@ def test_other_masks_are_skipped_with_a_note(tmp_path, caplog, frames, masks):
 )
 def test_videos_that_resemble_masks_in_one_way_stay_videos(tmp_path, other):
     assert [entry.mask for entry in discover(save(tmp_path, {"walk/{}.png": FRAMES} | other))] == [None, None]
+
+
+@pytest.mark.parametrize("frames", ["walk.mp4", "walk/{:05}.png"])
+@pytest.mark.parametrize("name", ["00003_mask_", "mask_00003_obj_"])
+def test_the_objects_of_a_single_frame_stay_in_it(tmp_path, frames, name):
+    masks = {f"walk.mask/{name}1.png": LEFT[3], f"walk.mask/{name}2.png": RIGHT[3]}
+    _, mask_of = opened(only_entry(save(tmp_path, {frames: FRAMES} | masks)))
+    assert [mask_of(t).any() for t in range(COUNT)] == [False, False, False, True]
+    assert np.array_equal(mask_of(3), BOTH[3] > 0)
 
 
 def test_masks_among_the_frames_are_no_part_of_them(tmp_path):
