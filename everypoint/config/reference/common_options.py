@@ -111,6 +111,7 @@ IN_GUIDES = [
     "sparse.plugin.options",
     "sparse.plugin.weights",
     "sparse.quick",
+    "sparse.quick.points",
     "sparse.tracks",
 ]
 
