@@ -8,13 +8,13 @@ from pathlib import Path
 import numpy as np
 from PIL import Image
 
-from everypoint.applications.inspection.fit_files import FitFiles, StageResult, fits_in
+from everypoint.applications.inspection.fit_files import FitFiles, StageResult, fits_in, frames_folder
 from everypoint.applications.inspection.outcomes import MatchedPoints, Outcomes
 from everypoint.applications.inspection.sheet import sheet_of
 from everypoint.applications.inspection.supervision import BLANK, FrameReader, Supervision
 from everypoint.applications.inspection.table import TableSource
 from everypoint.base.artifacts import matches as stored_matches
-from everypoint.base.artifacts.video import VideoMeta, load_meta
+from everypoint.base.artifacts.video import VideoMeta, load_frames, load_meta
 from everypoint.base.numerics.modes import default_modes
 from everypoint.data.video.decoding.decode import STILL_FPS
 from everypoint.errors import EverypointError, InputError
@@ -65,10 +65,12 @@ class Matches:
     @functools.cached_property
     def _frames(self) -> tuple[FrameReader, list[str]]:
         """A function that gives a frame, and a sentence if all are blank."""
-        if not is_results(self._folder):
+        folder = frames_folder(self._folder)
+        if not folder.is_dir():
             return lambda _: BLANK, ["The frames cannot be shown: the table lies outside the results of a run."]
         try:
-            return open_results(self._folder).frames.__getitem__, []
+            frames = open_results(self._folder).frames if is_results(self._folder) else load_frames(folder)
+            return frames.__getitem__, []
         except EverypointError as error:
             return lambda _: BLANK, [f"The frames cannot be shown: {error.what}."]
 
@@ -97,7 +99,8 @@ def load_matches(path: str | os.PathLike[str], preset: str | None = None) -> Mat
         if preset is not None:
             raise InputError(f"{path} is one table", cure="omit the preset, or pass the video's folder of results")
         return _of_table(path)
-    if not is_results(path):
+    frames = frames_folder(path)
+    if not (frames / "video.json").is_file():
         why = "it has no frames/video.json"
         raise InputError(f"{path} is not one video's folder of results", why, "pass a folder such as results/clip")
     known = fits_in(path)
@@ -106,7 +109,7 @@ def load_matches(path: str | os.PathLike[str], preset: str | None = None) -> Mat
     if preset not in known and (preset is not None or len(known) > 1):
         what = f"{path} has several fits" if preset is None else f"{path} has no fit of {preset!r}"
         raise InputError(what, cure=f"pass one of these presets: {', '.join(known)}")
-    return Matches(Supervision(FitFiles.of(path, preset or known[0]), load_meta(path / "frames")), path)
+    return Matches(Supervision(FitFiles.of(path, preset or known[0]), load_meta(frames)), path)
 
 
 def _of_table(file: Path) -> Matches:

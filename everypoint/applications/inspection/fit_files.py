@@ -111,6 +111,8 @@ class FitFiles:
         folder = video / "optimize" / preset
         if (folder / "model.pt").is_file():
             return cls(folder / "model.pt", StageResult(video, folder))
+        if unpublished := _finished_job(video, f"optimize.{preset}"):
+            return cls(unpublished / "model.pt", StageResult(video, unpublished))
         planned = _planned_inputs(video).get(preset)
         return cls(last_checkpoint(folder), planned=StageResult(video, planned) if planned else None)
 
@@ -129,6 +131,21 @@ def fits_in(video: Path) -> list[str]:
     folders = video.glob("optimize/[!.]*/")
     fitted = {folder.name for folder in folders if (folder / "model.pt").is_file() or last_checkpoint(folder)}
     return sorted(fitted | _planned_inputs(video).keys())
+
+
+def frames_folder(video: Path) -> Path:
+    """The folder with a video's frames. Until its first preset has finished, they are not at their documented path."""
+    published = video / "frames"
+    return published if (published / "video.json").is_file() else _finished_job(video, "frames") or published
+
+
+def _finished_job(video: Path, log_name: str) -> Path | None:
+    """The folder of the result that the last run has planned under this name; None unless it is finished."""
+    video = video.absolute()
+    for jobs in PlanRecord.load(video.parent).videos.get(video.name, {}).values():
+        if (job := jobs.get(log_name)) and stays_inside(job.folder) and job.is_finished(video):
+            return video / job.folder
+    return None
 
 
 def _planned_inputs(video: Path) -> dict[str, Path]:

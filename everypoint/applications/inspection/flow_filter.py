@@ -7,7 +7,7 @@ import numpy as np
 import torch
 from pydantic import ValidationError
 
-from everypoint.applications.inspection.fit_files import StageResult
+from everypoint.applications.inspection.fit_files import StageResult, frames_folder
 from everypoint.applications.inspection.outcomes import Outcome, first_that_holds
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.flows import FlowStore
@@ -36,7 +36,7 @@ class FlowFilter:
             self.store,
             None if features is None else atomic.load_npy(features, mmap=True),
             options,
-            images=load_frames(result.video / "frames", verify=False) if options.chain else None,
+            images=load_frames(frames_folder(result.video), verify=False) if options.chain else None,
             depth_mask=None if depth is None else atomic.load_npy(mask_path(depth), mmap=True),
         )
 

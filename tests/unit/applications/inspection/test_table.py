@@ -9,7 +9,7 @@ import everypoint
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import sha256_of
 from everypoint.base.artifacts.matches import MatchRows, save_matches
-from everypoint.base.artifacts.runs.key import KEY_FILE
+from everypoint.base.artifacts.runs.key import KEY_FILE, load_key
 from everypoint.base.artifacts.runs.plan_record import PlannedJob, PlanRecord
 from everypoint.base.artifacts.runs.store import Store
 from everypoint.config.presets import load_preset
@@ -135,6 +135,18 @@ def test_the_matches_open_before_the_fit_has_begun(copy):
     job = PlannedJob(DIGESTS["matches"], f"matches/method-{DIGESTS['matches']}", "", ["matches.npz"])
     PlanRecord({"clip": {"mine": {"matches.method": job}}}).save(copy.parent)
     assert (everypoint.load_matches(copy, "mine").outcomes(0, 4).pixels == "chained").any()
+
+
+def test_the_first_run_shows_its_frames_and_model_before_it_has_published_them(video, copy):
+    jobs = {"matches.method": PlannedJob(DIGESTS["matches"], f"matches/method-{DIGESTS['matches']}", "", [])}
+    made.finish(copy / "frames")
+    for name, shown in {"frames": "frames", "optimize.omnimotion": "optimize/omnimotion"}.items():
+        (copy / shown).rename(moved := copy / "moved")
+        (copy / shown).mkdir()
+        jobs[name] = PlannedJob(load_key(moved / KEY_FILE).digest, f"{shown}/.key", shown, [])
+        moved.rename(copy / jobs[name].folder)
+    PlanRecord({"clip": {"omnimotion": jobs}}).save(copy.parent)
+    assert everypoint.load_matches(copy).picture(0, 4) == everypoint.load_matches(video).picture(0, 4)
 
 
 def test_a_file_has_original_pixels_only_inside_its_results(video, tmp_path):
