@@ -317,6 +317,11 @@ class ModelPreset(Preset):
         return self.features if self.long_tracks and (self.stored_flows or self.sources_threshold is not None) else None
 
     @property
+    def has_checks(self) -> bool:
+        """Whether its filter runs a cycle or an appearance check. A cheap flow with ``quick`` as teacher has none."""
+        return not self.long_tracks or bool(self.stored_flows or self.filter_features or self.sparse.cotracker)
+
+    @property
     def has_cheap_flow(self) -> bool:
         """Whether its flows can be computed while long tracks are chained."""
         return self.flow is not None and self.flow.is_cheap

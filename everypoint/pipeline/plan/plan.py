@@ -271,7 +271,8 @@ class Plan:
         baseline = self.config.table.baseline or next(iter(runs))
         published = self.config.table.depends()["published"]
         name = self.config.table.name or self._default_name(runs, [baseline, published])
-        filters = any(preset["matches"] for preset in self.report_presets().values())
+        filtered = [self.presets[name] for name, shown in self.report_presets().items() if shown["matches"]]
+        filters = any(isinstance(preset, ModelPreset) and preset.has_checks for preset in filtered)
         protocol = protocol_of(self.config, self.videos)
         return Experiment(
             runs,

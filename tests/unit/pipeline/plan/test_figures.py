@@ -42,6 +42,12 @@ def test_a_scored_fit_adds_its_curves_and_only_its_first_seed_is_pictured(plan_o
     assert steps_of(plan, "surfaces") == {("d", "omnimotion-raft-seed1")}
 
 
+@pytest.mark.parametrize(("method", "has_figure"), [("motion-model", False), ("omnimotion-raft", True)])
+def test_a_taught_model_has_a_figure_of_its_filter_only_if_that_checks_something(plan_of, method, has_figure):
+    plan = plan_of(methods=[method], table={"name": "main"}, overrides={method: {"source": "quick"}})
+    assert ("filter" in figures_of(plan)) == has_figure
+
+
 def test_an_ordinary_run_has_no_figures_and_dense_tracks_only_of_presets_that_can(plan_of):
     plan = plan_of(methods=["cadex-fast", "quick", "draft"], dense={"frames": [0]})
     assert not figures_of(plan) | steps_of(plan, "surfaces")
