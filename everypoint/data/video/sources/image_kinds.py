@@ -3,10 +3,14 @@
 import contextlib
 import functools
 import re
+from collections.abc import Callable
 from pathlib import Path
-from typing import Literal
+from typing import TYPE_CHECKING, Literal, cast
 
 from everypoint.data.video.decoding.image_header import DAMAGED
+
+if TYPE_CHECKING:
+    from PIL.Image import Image
 
 Kind = Literal["colour", "grey", "deep", "unknown"]  # deep: one channel of more than 8 bits
 
@@ -16,28 +20,41 @@ GREY_LEVELS = 4  # difference between the channels of a grey picture that compre
 THUMBNAIL_PIXELS = 64
 
 
-def kind_of(path: Path) -> Kind:
-    """What the pixels of an image are. A picture with three equal channels is grey."""
+def classify_image[Class](path: Path, classify: Callable[[Image], Class]) -> Class | None:
+    """What a function finds in an image file, cached until the file changes; None if it cannot be read."""
     try:
         status = path.stat()
     except OSError:
-        return "unknown"
-    return _kind_of(path.absolute(), status.st_mtime_ns, status.st_size) if path.is_file() else "unknown"
+        return None
+    if not path.is_file():
+        return None
+    return cast(Class | None, _classified(path.absolute(), classify, status.st_mtime_ns, status.st_size))
 
 
-@functools.lru_cache(maxsize=256)  # a folder is listed many times
-def _kind_of(path: Path, *_stamp: int) -> Kind:
-    import numpy as np
+@functools.lru_cache(maxsize=4096)  # a folder is listed many times
+def _classified(path: Path, classify: Callable[[Image], object], *_stamp: int) -> object:
     from PIL import Image
 
     with contextlib.suppress(*DAMAGED, Image.DecompressionBombError), Image.open(path) as image:
-        if image.mode.startswith(("I", "F")):
-            return "deep"
-        if image.mode in ("1", "L", "LA"):
-            return "grey"
-        image.thumbnail((THUMBNAIL_PIXELS, THUMBNAIL_PIXELS), Image.Resampling.NEAREST)
-        return "colour" if np.ptp(np.asarray(image.convert("RGB")), axis=2).max() > GREY_LEVELS else "grey"
-    return "unknown"
+        return classify(image)
+    return None
+
+
+def kind_of(path: Path) -> Kind:
+    """What the pixels of an image are. A picture with three equal channels is grey."""
+    return classify_image(path, _kind_of) or "unknown"
+
+
+def _kind_of(image: Image) -> Kind:
+    import numpy as np
+    from PIL.Image import Resampling
+
+    if image.mode.startswith(("I", "F")):
+        return "deep"
+    if image.mode in ("1", "L", "LA"):
+        return "grey"
+    image.thumbnail((THUMBNAIL_PIXELS, THUMBNAIL_PIXELS), Resampling.NEAREST)
+    return "colour" if np.ptp(np.asarray(image.convert("RGB")), axis=2).max() > GREY_LEVELS else "grey"
 
 
 def is_depth_of(image: Path, frame: Path) -> bool:

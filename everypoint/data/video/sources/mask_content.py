@@ -1,15 +1,14 @@
 """Tell by their pixels whether images hold labels or pictures. Planning stays quick, since imports wait for a file."""
 
-import contextlib
-import functools
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
-from everypoint.data.video.decoding.image_header import DAMAGED
+from everypoint.data.video.sources.image_kinds import classify_image
 
 if TYPE_CHECKING:
     import numpy as np
+    from PIL.Image import Image
 
 # labels: a few plain colours or small ids.
 # ambiguous: blank, blurred or compressed labels, or numbers that may be depths. Only a name can tell.
@@ -41,22 +40,14 @@ def _summary(contents: Iterable[Content]) -> Content:
 
 
 def _content_of_file(path: Path) -> Content:
-    try:
-        status = path.stat()
-    except OSError:
-        return "unknown"
-    return _cached_content(path.absolute(), status.st_mtime_ns, status.st_size) if path.is_file() else "unknown"
+    return classify_image(path, _content_of_image) or "unknown"
 
 
-@functools.lru_cache(maxsize=4096)  # a folder is listed many times
-def _cached_content(path: Path, *_stamp: int) -> Content:
+def _content_of_image(image: Image) -> Content:
     import numpy as np
-    from PIL import Image
 
-    with contextlib.suppress(*DAMAGED, Image.DecompressionBombError), Image.open(path) as image:
-        has_numbers = image.mode.startswith(("I", "F"))
-        return _content_of_pixels(np.asarray(image if has_numbers else image.convert("RGB")))
-    return "unknown"
+    has_numbers = image.mode.startswith(("I", "F"))
+    return _content_of_pixels(np.asarray(image if has_numbers else image.convert("RGB")))
 
 
 def _content_of_pixels(image: np.ndarray) -> Content:
