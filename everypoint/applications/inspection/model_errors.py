@@ -12,7 +12,7 @@ from everypoint.motion.inference.readout import points_at_once, query
 from everypoint.motion.model import VideoModel
 from everypoint.motion.training.camera import distances_from_camera
 
-WORK_BYTES = 2**24  # of one hidden layer for all points of a picture. OmniMotion's rays leave room for 256 points
+WORK_BYTES = 2**24  # of one hidden layer for all points of a picture. With OmniMotion's rays, that is 256 points
 MIN_POINTS, MAX_POINTS = 128, 4096
 
 

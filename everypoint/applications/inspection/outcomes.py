@@ -50,7 +50,7 @@ class Outcomes(NamedTuple):
             stored flow.
         xy: float32 [N, 2], the matches or long tracks in frame i, in raster pixels of the original frames.
         outcome: str [N], of each of these.
-        thinned: the number of matches that have passed the filter, but had no room in the table.
+        thinned: the number of matches that have passed the filter, but did not fit into the table.
         notes: a sentence for each thing that is unknown.
     """
 
